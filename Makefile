@@ -16,12 +16,12 @@ unexport $(filter PYTHON%,$(.VARIABLES))
 JOBS ?= 3
 
 # Offline tests of the codecs, records, plans and checkers.
-QUICK := $(addprefix tests/,core judge/checks judge/outages running/plan protocols records)
+QUICK := $(addprefix tests/,core judge/checks judge/outages supervisor/plan protocols records)
 
 # The long trials of `make soak`. docs/project/testing.md describes them.
 TRIALS := raft truth judge disk power fleet shop rollout search healthy planted clauses
 
-.PHONY: python setup setup-demo demo shop quick test test-changed test-further test-extended test-root test-truth test-site docs release-check zoo lint format soak clean help
+.PHONY: python setup setup-demo demo shop quick test test-changed test-further test-extended test-root test-site docs release-check zoo lint format soak clean help
 # Two installations into .venv must not overlap.
 .NOTPARALLEL:
 
@@ -107,10 +107,6 @@ test-extended: setup
 test-root: setup
 	@$(BIN)/python -m pytest -q --job root $$(grep -rlE --include='test_*.py' 'mark\.root|also_as_root' tests | sort)
 
-# These only compute, so the cases of one file can be spread over both cores.
-test-truth: setup
-	@$(BIN)/python -m pytest -q -n 2 --dist=worksteal --job truth $$(grep -rl --include='test_*.py' 'mark\.truth' tests | sort)
-
 test-site: docs
 	@$(BIN)/python -m pytest -q --job site $$(grep -rl --include='test_*.py' 'mark\.site' tests | sort)
 
@@ -139,9 +135,8 @@ lint: setup
 	@$(BIN)/python -m scripts.decisions
 	@$(BIN)/python -m scripts.layers
 
-SOAK_raft = $(BIN)/python -m tests.servers.raft.simulator --seeds $(or $(SEEDS),20000) --jobs 2 && \
-	$(BIN)/python -m pytest --job soak
-SOAK_truth = $(BIN)/python -m pytest tests/support/truth
+SOAK_raft = $(BIN)/python -m tests.servers.raft.simulator --seeds $(or $(SEEDS),20000) --jobs 2
+SOAK_truth = $(BIN)/python -m pytest tests/judge/truth
 SOAK_judge = $(BIN)/python -m tests.judge.agreement --histories $(or $(HISTORIES),100000) && \
 	$(BIN)/python -m tests.judge.transactions.agreement --histories $(or $(HISTORIES),100000) --jobs 2
 SOAK_disk = $(BIN)/python -m tests.targets.fuse.model --examples $(or $(EXAMPLES),20000)

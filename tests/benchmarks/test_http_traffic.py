@@ -70,7 +70,7 @@ def test_wrong_responses_give_no_figure(tmp_path: Path) -> None:
     assert not (tmp_path / "runs.json").exists()
 
 
-@pytest.mark.soak
+@pytest.mark.extended
 def test_many_users_are_measured(tmp_path: Path) -> None:
     done = benchmark(tmp_path / "runs.json", "-m", "benchmarks.http_traffic", "--many-users", "200", "--seconds", "5")
     assert done.returncode == 0, done.stderr

@@ -34,7 +34,7 @@ def test_only_a_long_run_shows_progress(
     assert ("50%" in shown.getvalue()) is (is_long and is_terminal)
 
 
-@pytest.mark.soak
+@pytest.mark.extended
 @pytest.mark.timeout(1800)  # the budget is in CPU time, and other jobs may share the cores
 def test_the_report_of_ten_hours_is_within_its_budget() -> None:
     command = [sys.executable, "-m", "benchmarks.long_run", "--steps", "outages", "check", "report"]

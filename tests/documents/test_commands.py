@@ -168,7 +168,7 @@ def assert_quoted(shown: Shown, said: str) -> None:
         anything = False
 
 
-@pytest.mark.sample(31)
+@pytest.mark.further(keep=31)
 @pytest.mark.parametrize("shown", SHOWN, ids=lambda shown: shown.where)
 def test_every_command_is_executed_or_excused(shown: Shown) -> None:
     executed = {plain(step.shown) for scene in SCENES.values() for step in scene.steps}

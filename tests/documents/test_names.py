@@ -91,7 +91,7 @@ def test_every_option_of_a_shown_command_exists() -> None:
     assert sorted(set(re.findall(r"(?<![\w-])--[a-z][a-z0-9-]+", SHELL_TEXT)) - known_options()) == []
 
 
-@pytest.mark.sample(24)
+@pytest.mark.further(keep=24)
 @pytest.mark.parametrize("path", DOCUMENTS, ids=lambda path: path.name)
 def test_every_file_exists(path: Path) -> None:
     names = re.findall(rf"`((?:{ROOMS})/[\w./-]*)`", prose(path))
@@ -99,7 +99,7 @@ def test_every_file_exists(path: Path) -> None:
     assert [name for name in names if not (ROOT / name).exists()] == []
 
 
-@pytest.mark.sample(17)
+@pytest.mark.further(keep=17)
 @pytest.mark.parametrize("path", DOCUMENTS, ids=lambda path: path.name)
 def test_every_module_and_constant_exists(path: Path) -> None:
     text = prose(path)
@@ -156,7 +156,7 @@ def anchor(heading: str) -> str:
     return re.sub(r"[^\w\- ]", "", text.lower()).replace(" ", "-")
 
 
-@pytest.mark.sample(18)
+@pytest.mark.further(keep=18)
 @pytest.mark.parametrize("path", DOCUMENTS, ids=lambda path: path.name)
 def test_every_link_into_a_page_meets_a_heading(path: Path) -> None:
     for target, place in re.findall(r"\]\(([^)#\s]*)#([^)]+)\)", prose(path)):

@@ -192,7 +192,7 @@ def test_all_advice_has_a_trial(monkeypatch: pytest.MonkeyPatch) -> None:
     assert note.known_bug_with
 
 
-@pytest.mark.sample(5)
+@pytest.mark.further(keep=5)
 @pytest.mark.parametrize(("kind", "finding"), TRIALS)
 def test_a_trial_applies_the_advice_and_nothing_else(kind: str, finding: str) -> None:
     trial = TRIALS[kind, finding]
@@ -219,7 +219,7 @@ def test_advice_that_is_half_followed_is_repeated(kind: str, finding: str, half:
     assert advice_for(kind, finding, Trial(settings=half))
 
 
-@pytest.mark.soak
+@pytest.mark.stores
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(
     ("kind", "finding"),

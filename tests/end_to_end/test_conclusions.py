@@ -206,7 +206,7 @@ def test_failed_requests_fail_a_valid_run_in_junit_as_in_the_exit_code(tmp_path)
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("locust")
+@pytest.mark.extended(keep=["locust"])
 @pytest.mark.parametrize("command", ["locust", "run"], ids=["locust", "swarmproof"])
 def test_a_later_test_in_the_web_ui_does_not_hide_an_invalid_one(tmp_path, command):
     with serve("protocol", "invalid") as server, RealRun(tmp_path) as run:

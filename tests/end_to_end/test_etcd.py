@@ -46,7 +46,7 @@ recovery_within_s = 2
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("20")
+@pytest.mark.extended(keep=["20"])
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("stale", [0, 20])
 def test_a_killed_etcd_leader_costs_time_and_no_write(stale: int, tmp_path: Path) -> None:

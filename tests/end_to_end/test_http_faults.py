@@ -56,7 +56,7 @@ def charged_twice(service: Sandbox) -> int:
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("replace=503-with-key-0", "replace=503-without-key-1")
+@pytest.mark.extended(keep=["replace=503-with-key-0", "replace=503-without-key-1"])
 @pytest.mark.parametrize(
     ("toxic", "key", "code"),
     [

@@ -47,7 +47,7 @@ class Peer(Process):
             raise
 
 
-@pytest.mark.sample(2)
+@pytest.mark.further(keep=2)
 @pytest.mark.parametrize("name", ["websocket_echo", "websocket_load"])
 @pytest.mark.parametrize("compression", ["", "deflate"])
 def test_ws_is_served_text_binary_fragments_pings_and_a_close(node: str, name: str, compression: str) -> None:

@@ -51,7 +51,7 @@ users = 1
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("how", [signal.SIGKILL, pytest.param(signal.SIGSTOP, marks=pytest.mark.soak)])
+@pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGSTOP])
 def test_a_run_whose_disk_went_away_proves_nothing(tmp_path: Path, how: signal.Signals) -> None:
     require_disks()
     (tmp_path / "data").mkdir()

@@ -127,7 +127,7 @@ def test_promtool_has_nothing_to_say_about_metrics_beside_a_websocket(name: str)
         check_metrics(text)
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("name", ["envelope", "websocket_echo"])
 def test_promtool_has_nothing_to_say_about_the_sums_of_all_workers(name: str) -> None:
     require("promtool")

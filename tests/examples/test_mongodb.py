@@ -46,7 +46,7 @@ def misses() -> Counter[str]:
     return Counter()
 
 
-@pytest.mark.soak
+@pytest.mark.stores
 @pytest.mark.parametrize(("plan", "code", "may_miss"), [("w1", 1, RUNS // 10), ("majority", 0, 0)])
 @pytest.mark.parametrize("number", range(1, RUNS + 1))
 def test_only_w1_loses_what_the_old_primary_rolls_back(

@@ -41,11 +41,11 @@ ONLY_READ = {
     "documents/scenes.py": {"gauntlet", "pysyncobj-compaction"},
     "faults/test_options.py": {"gauntlet", "etcd-gauntlet", "pysyncobj-compaction"},
     "project/test_makefile.py": {"hundred-power-cuts"},
-    "running/plan/test_plan.py": {"websocket-rpc"},
-    "running/plan/test_plan_warnings.py": {"gauntlet", "hundred-kills"},
+    "supervisor/plan/test_plan.py": {"websocket-rpc"},
+    "supervisor/plan/test_plan_warnings.py": {"gauntlet", "hundred-kills"},
 }
 #: They are no part of the release check.
-LONG_TRIALS = ("ground_truth/healthy/shipped.py", "running/search/soak.py")
+LONG_TRIALS = ("end_to_end/healthy/shipped.py", "supervisor/search/soak.py")
 EDIT = re.compile(r'run_shorter|\.replace\(|write_text|run[-_]time|"-t|rate=(?!None)')
 
 

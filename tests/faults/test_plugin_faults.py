@@ -49,7 +49,7 @@ def then_raising(method, error):
     return failing
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("ending", ["end_load", "abandon"])
 def test_it_is_healed_once_however_the_run_ends(install, sleeper, harness, ending):
     install()

@@ -71,7 +71,7 @@ def test_a_script_that_reads_the_clock_does_not_speak_for_its_server(
     assert record.took_effect == took_effect, record.error
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize(("script", "took_effect"), [("exec {}", True), ("trap : HUP; {}; :", False)])
 def test_a_signal_that_stays_with_the_script_has_no_effect(
     guard: Guard, run: RunDirectory, harness: Callable[..., Harness], script: str, took_effect: bool

@@ -96,7 +96,7 @@ def test_probes_in_the_export_of_an_earlier_release_are_skipped(tmp_path: Path) 
     assert (judged(run).operations, export(run.path, None)[0]) == (4, 6)
 
 
-@pytest.mark.sample(9)
+@pytest.mark.further(keep=9)
 @pytest.mark.parametrize("workload", WITH_FINAL_READS)
 @pytest.mark.parametrize(
     ("at_nodes", "reads", "answer", "lost"),

@@ -52,7 +52,7 @@ def test_a_time_before_zero_becomes_zero(tmp_path: Path) -> None:
     assert times == [(0, 0), (900, 1200)]
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("lost", [[], ["worker-b-41"]])
 def test_what_a_lost_worker_may_explain_convicts_nobody_in_the_export_either(tmp_path: Path, lost: list[str]) -> None:
     run = run_with_a_gap(tmp_path, {"lost_workers": lost, "unsalvaged_workers": lost})

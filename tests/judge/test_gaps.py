@@ -27,7 +27,7 @@ def run_with_a_gap(folder: Path, load: dict[str, object]) -> RunDirectory:
     return run
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("load", [{}, {"unsalvaged_workers": []}, {"lost_workers": ["b"], "unsalvaged_workers": []}])
 def test_a_value_that_nobody_wrote_convicts_the_store(tmp_path: Path, load: dict[str, object]) -> None:
     assert judge(run_with_a_gap(tmp_path, load)).check("linearizability").verdict == INVALID

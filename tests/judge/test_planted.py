@@ -134,7 +134,7 @@ PLANTED: dict[str, Callable[[History, random.Random], None]] = {
 SEEDS = 4
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("name", PLANTED)
 def test_the_planted_lie_is_caught_with_a_short_counterexample(name: str) -> None:
     for seed in range(SEEDS):

@@ -33,7 +33,7 @@ def judged(path: Path, **options: str | None) -> str:
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("knossos", "kv")
+@pytest.mark.extended(keep=["knossos", "kv"])
 @pytest.mark.parametrize("folder", ["etcd-register", "knossos", "kv"])
 def test_histories_of_keys_are_decided_as_published(folder: str) -> None:
     table = rows(folder)

@@ -29,7 +29,7 @@ def stale(history: list[Operation]) -> dict[int, tuple[int, int]]:
     }
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("kinds", KINDS.values(), ids=KINDS)
 def test_every_stale_read_is_counted_where_nothing_overlaps(kinds: tuple[str, ...]) -> None:
     counted = 0

@@ -83,8 +83,8 @@ def test_a_host_that_refuses_is_a_failure_in_words_and_an_exit_code(tmp_path: Pa
 
 
 @pytest.mark.extended
-@pytest.mark.extended_except(
-    "envelope-ws://127.0.0.1:9000-Echo needs a host that starts with tcp:// or tls://, not 'ws://127.0.0.1:9000'"
+@pytest.mark.extended(
+    keep=["envelope-ws://127.0.0.1:9000-Echo needs a host that starts with tcp:// or tls://, not 'ws://127.0.0.1:9000'"]
 )
 @pytest.mark.parametrize(
     ("scenario", "host", "sentence"),

@@ -44,7 +44,7 @@ def naming(entry_point):
     return f"plugin notebook-plugin (entry point {entry_point}"
 
 
-@pytest.mark.sample(8)
+@pytest.mark.further(keep=8)
 @pytest.mark.parametrize(
     ("name", "old", "new", "detail"),
     [

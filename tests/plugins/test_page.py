@@ -70,7 +70,7 @@ def test_the_workload_finds_every_note(run, tmp_path):
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("0")
+@pytest.mark.extended(keep=["0"])
 @pytest.mark.parametrize("workers", [0, 2])
 def test_the_workload_counts_the_notes_that_the_server_forgets(tmp_path, workers):
     env = register(save(tmp_path, ("nodes = 1", 'nodes = 1\narguments = ["--forget"]')))

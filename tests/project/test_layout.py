@@ -16,7 +16,6 @@ ACROSS_PACKAGES = {
     "end_to_end",
     "examples",
     "field",
-    "ground_truth",
     "plugins",
     "project",
     "stored",

@@ -145,7 +145,7 @@ def test_the_help_fits_on_half_a_screen(project: Path) -> None:
 @pytest.mark.parametrize(
     ("trial", "command"),
     [
-        ("truth", "pytest tests/support/truth"),
+        ("truth", "pytest tests/judge/truth"),
         ("judge", "transactions.agreement --histories"),
         ("disk", "fuse.model --examples"),
         ("power", "run hundred-power-cuts"),
@@ -153,14 +153,14 @@ def test_the_help_fits_on_half_a_screen(project: Path) -> None:
         ("shop", "soak_shop --runs 7 --jobs 2"),
         ("rollout", "kubernetes.shop 7"),
         ("search", "search.soak"),
-        ("healthy", "ground_truth.healthy"),
+        ("healthy", "end_to_end.healthy"),
     ],
 )
 def test_a_trial_runs_its_command(project: Path, trial: str, command: str) -> None:
     assert command in make(project, "-n", "soak", f"TRIAL={trial}", "RUNS=7").stdout
 
 
-@pytest.mark.parametrize("target", ["test-further", "test-extended", "test-root", "test-truth", "soak"])
+@pytest.mark.parametrize("target", ["test-further", "test-extended", "test-root", "soak"])
 def test_a_job_keeps_its_target(project: Path, target: str) -> None:
     assert f"--job {target.removeprefix('test-')}" in make(project, "-n", target).stdout
 

@@ -48,7 +48,7 @@ def test_only_the_type_names_the_keys() -> None:
     sources = {
         name: path.read_text()
         for name, path in files.items()
-        if not name.startswith(("running/plan/", "running/search/capacity/loads"))
+        if not name.startswith(("supervisor/plan/", "supervisor/search/capacity/loads"))
     }
     suspects = {name: text for name, text in sources.items() if re.search(r"facts|\bload\b|RUN_JSON|\binfo\b", text)}
     found = [

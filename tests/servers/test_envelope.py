@@ -16,7 +16,7 @@ CODECS: list[Codec] = ["binary", "msgpack"]
 U64 = 2**64 - 1
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("codec", CODECS)
 @pytest.mark.parametrize("payload", [b"", b"x", b"\0" * 1000, b"y" * 300_000])
 def test_echo_comes_back_as_it_went_in_its_codec(codec: Codec, payload: bytes) -> None:

@@ -39,7 +39,7 @@ MALFORMED = {
 }
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("what", MALFORMED)
 def test_malformed_bytes_close_that_connection_with_one_log_line(what: str) -> None:
     data, reason = MALFORMED[what]

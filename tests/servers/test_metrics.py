@@ -13,7 +13,7 @@ from tests.servers.clients import EnvelopeClient, RawClient, http_json, http_req
 from tests.support.processes import ServerProcess
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("name", ["envelope", "f00d", "websocket_echo", "websocket_rpc"])
 def test_metrics_are_prometheus_text(name: str) -> None:
     with ServerProcess(name, "--metrics-port", "0") as server:

@@ -17,7 +17,7 @@ def workers_of(server: ServerProcess) -> list[psutil.Process]:
     return psutil.Process(server.pid).children()
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("name", ["envelope", "websocket_echo", "websocket_rpc"])
 def test_workers_share_one_port_and_end_with_the_parent(name: str) -> None:
     with ServerProcess(name, "--workers", "2") as server:

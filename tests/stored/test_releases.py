@@ -80,7 +80,7 @@ def test_a_run_without_its_operations_has_other_figures(release):
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("shrunk")
+@pytest.mark.extended(keep=["shrunk"])
 @pytest.mark.parametrize(
     "plans",
     ["shrink/shrunk", "shrink/0", "explore", "capacity"],

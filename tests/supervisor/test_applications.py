@@ -81,7 +81,7 @@ def test_a_worker_from_our_environment_keeps_its_braces(tmp_path: Path, monkeypa
         wait_until(lambda: target.members[0].process.last_lines() == ["{n} {{name}} {host} {files}"], "its output", 60)
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize(
     ("keys", "error"),
     [

@@ -104,7 +104,7 @@ def test_a_damaged_file_is_told_and_the_rest_is_shown(
     assert code == (2 if name.startswith(("operations/", "run.json")) else 1), text
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize(
     "arguments", [("report",), ("check",), ("export",), ("compare", "{whole}"), ("report", "{whole}")]
 )

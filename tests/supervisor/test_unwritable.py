@@ -50,7 +50,7 @@ def full_disk(monkeypatch: pytest.MonkeyPatch) -> Callable[[str], None]:
     return fill
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize(("ending", "unwritten"), [("", VERDICT_JSON), (".html", REPORT_HTML), (".xml", JUNIT_XML)])
 def test_what_is_proven_outranks_what_cannot_be_written(
     ending: str, unwritten: str, tmp_path: Path, full_disk: Callable[[str], None], capsys: pytest.CaptureFixture[str]

@@ -14,30 +14,30 @@ def both(test: str) -> tuple[str, str]:
 #: Features -> their healthy and their failing case in tests/. A name without brackets means all cases of that test.
 FEATURES = {
     "limits on Prometheus queries": both(
-        "running/prometheus/test_real_server.py::test_one_bad_instance_misses_a_limit_over_tls"
+        "supervisor/prometheus/test_real_server.py::test_one_bad_instance_misses_a_limit_over_tls"
     ),
     "the default limit on failures": both(
-        "ground_truth/unfinished/test_default_limit.py::test_failures_fail_the_run_unless_a_limit_covers_them[alone]"
+        "load/script/unfinished/test_default_limit.py::test_failures_fail_the_run_unless_a_limit_covers_them[alone]"
     ),
     "swarmproof try": (
-        "running/rehearsal/test_try.py::test_each_task_runs_once_in_order",
-        "running/rehearsal/test_try.py::test_each_mistake_is_shown_with_its_cause",
+        "supervisor/rehearsal/test_try.py::test_each_task_runs_once_in_order",
+        "supervisor/rehearsal/test_try.py::test_each_mistake_is_shown_with_its_cause",
     ),
     "the loads of a plan's classes": (
-        "ground_truth/account/test_class_loads.py::test_finite_loads_need_no_options",
-        "ground_truth/account/test_class_loads.py::test_a_cap_and_a_limit_of_users_do_not_pass",
+        "judge/checks/load/account/test_class_loads.py::test_finite_loads_need_no_options",
+        "judge/checks/load/account/test_class_loads.py::test_a_cap_and_a_limit_of_users_do_not_pass",
     ),
     "limits on classes, tasks and each name": (
-        "ground_truth/selectors/test_runs.py::test_a_limit_on_a_class_is_met_beside_a_slower_class",
-        "ground_truth/selectors/test_runs.py::test_counts_and_percentiles_are_those_of_the_log[workers]",
+        "judge/limits/selectors/test_runs.py::test_a_limit_on_a_class_is_met_beside_a_slower_class",
+        "judge/limits/selectors/test_runs.py::test_counts_and_percentiles_are_those_of_the_log[workers]",
     ),
     "limits on a stage, and combined selectors": (
-        "ground_truth/selectors/test_stage_runs.py::test_a_stage_has_the_figures_of_the_log[healthy]",
-        "ground_truth/selectors/test_stage_runs.py::test_a_stage_has_the_figures_of_the_log[slow]",
+        "judge/limits/selectors/test_stage_runs.py::test_a_stage_has_the_figures_of_the_log[healthy]",
+        "judge/limits/selectors/test_stage_runs.py::test_a_stage_has_the_figures_of_the_log[slow]",
     ),
     "where requests wait": (
-        "hops/test_guide.py::test_without_retries_it_recovers_and_has_no_waiting_line",
-        "hops/test_guide.py::test_a_retry_storm_waits_at_the_service_that_gets_the_retries",
+        "report/hops/test_guide.py::test_without_retries_it_recovers_and_has_no_waiting_line",
+        "report/hops/test_guide.py::test_a_retry_storm_waits_at_the_service_that_gets_the_retries",
     ),
     "the slowest requests, and times by header": (
         "report/causes/test_split_runs.py::test_no_value_of_a_healthy_server_is_named[X-Served-By-values0]",
@@ -48,39 +48,39 @@ FEATURES = {
         "end_to_end/game_day/test_marks.py::test_a_mark_that_comes_a_moment_late[slow-way1]",
     ),
     "fresh sessions": (
-        "load/visits/test_http_runs.py::test_each_visit_is_one_session[alone]",
-        "load/visits/test_http_runs.py::test_visitors_who_leave_before_their_task_are_missing_load",
+        "load/locust_adapter/visits/test_http_runs.py::test_each_visit_is_one_session[alone]",
+        "load/locust_adapter/visits/test_http_runs.py::test_visitors_who_leave_before_their_task_are_missing_load",
     ),
     "errors of the observing code": (
-        "ground_truth/planted/test_odd_scripts.py::test_every_failed_assert_is_counted",
-        "ground_truth/planted/test_planted_errors.py::test_a_sample_of_planted_errors[locust-3]",
+        "end_to_end/planted/test_odd_scripts.py::test_every_failed_assert_is_counted",
+        "end_to_end/planted/test_planted_errors.py::test_a_sample_of_planted_errors[locust-3]",
     ),
     "counts that must agree": (
-        "ground_truth/planted/test_balance.py::test_the_counts_of_a_healthy_run_are_those_of_the_server[locust-0]",
-        "ground_truth/planted/test_balance.py::test_a_dropped_record_is_no_pass[all]",
+        "end_to_end/planted/test_balance.py::test_the_counts_of_a_healthy_run_are_those_of_the_server[locust-0]",
+        "end_to_end/planted/test_balance.py::test_a_dropped_record_is_no_pass[all]",
     ),
     "waits for a connection": (
-        "load/timing/test_connection_waits.py::test_each_wait_counts_once_in_the_request_that_it_delayed[True-0]",
-        "load/timing/test_connection_waits.py::test_visits_that_are_stopped_while_they_connect_count_in_an_unnamed_limit",
+        "load/scheduling/timing/test_connection_waits.py::test_each_wait_counts_once_in_the_request_that_it_delayed[True-0]",
+        "load/scheduling/timing/test_connection_waits.py::test_visits_that_are_stopped_while_they_connect_count_in_an_unnamed_limit",
     ),
     "@setup": (
         "workloads/setups/test_runs.py::test_a_plan_with_workers_and_a_fault",
         "workloads/setups/test_runs.py::test_a_failure_is_shown_and_starts_no_load[run-0]",
     ),
     "stalls of the generator": (
-        "ground_truth/stalls/test_runs.py::test_pauses_change_no_verdict[healthy-0]",
-        "ground_truth/stalls/test_runs.py::test_pauses_change_no_verdict[lossy-0]",
+        "judge/limits/stalls/test_runs.py::test_pauses_change_no_verdict[healthy-0]",
+        "judge/limits/stalls/test_runs.py::test_pauses_change_no_verdict[lossy-0]",
     ),
     "figures by class and stage": both(
-        "ground_truth/stages/test_runs.py::test_the_stages_of_each_class_are_those_of_the_log"
+        "judge/limits/stages/test_runs.py::test_the_stages_of_each_class_are_those_of_the_log"
     ),
     "what got worse": (
-        "ground_truth/changes/test_runs.py::test_the_figures_are_those_of_the_log[healthy]",
-        "ground_truth/changes/test_runs.py::test_the_figures_are_those_of_the_log[harmed]",
+        "report/changes/test_runs.py::test_the_figures_are_those_of_the_log[healthy]",
+        "report/changes/test_runs.py::test_the_figures_are_those_of_the_log[harmed]",
     ),
     "limits on listeners' requests": (
-        "ground_truth/counts/test_listeners.py::test_a_named_limit_counts_those_of_every_process[run-0-/fine]",
-        "ground_truth/counts/test_listeners.py::test_a_named_limit_counts_those_of_every_process[run-1-/broken]",
+        "load/process/counts/test_listeners.py::test_a_named_limit_counts_those_of_every_process[run-0-/fine]",
+        "load/process/counts/test_listeners.py::test_a_named_limit_counts_those_of_every_process[run-1-/broken]",
     ),
     # Users
     "--fast-requests": both("end_to_end/test_fast_requests.py::test_a_healthy_and_a_lossy_ledger_match_the_server"),
@@ -89,8 +89,8 @@ FEATURES = {
         "users/dishonest/test_envelope.py::test_every_misdeed_is_counted_under_its_name",
     ),
     "the engine on broken streams": (
-        "load/engine/test_streams.py::test_honest_servers_of_all_habits_give_no_failure[ReorderingServer-16]",
-        "load/engine/test_dishonest.py::test_broken_streams_are_told_apart_and_the_users_reconnect",
+        "client/engine/test_streams.py::test_honest_servers_of_all_habits_give_no_failure[ReorderingServer-16]",
+        "client/engine/test_dishonest.py::test_broken_streams_are_told_apart_and_the_users_reconnect",
     ),
     "F00D": (
         "users/dishonest/test_f00d.py::test_honest_devices_give_no_failure",
@@ -144,26 +144,26 @@ FEATURES = {
         "users/http/http2/test_runs.py::test_writes_that_the_server_only_acknowledges_are_lost",
     ),
     "Locust's HTTP users, outages, recovery": both(
-        "ground_truth/shapes/test_runs.py::test_a_sample_agrees_with_the_servers_log"
+        "judge/outages/shapes/test_runs.py::test_a_sample_agrees_with_the_servers_log"
     ),
     "requests that stay slow": (
         "judge/outages/slowdowns/test_runs.py::test_the_verdict_agrees_with_the_log[healthy]",
         "judge/outages/slowdowns/test_runs.py::test_the_verdict_agrees_with_the_log[slow]",
     ),
     "the users' recovery": both(
-        "ground_truth/outages/test_listeners.py::test_the_users_that_get_pushes_again_are_those_in_the_log"
+        "judge/outages/truth/test_listeners.py::test_the_users_that_get_pushes_again_are_those_in_the_log"
     ),
     "TLS of Locust's HTTP users": both(
         "load/locust_adapter/connections/test_stock_clients.py::"
         "test_untrusted_misnamed_and_expired_servers_are_refused_as_in_locust[shared]"
     ),
     "event streams": (
-        "ground_truth/streams/test_streams.py::test_counts_and_times_are_those_of_the_server[Ours-slowly-0]",
-        "ground_truth/streams/test_streams.py::test_a_failed_stream_is_no_exception_of_the_script[Ours-cut]",
+        "judge/outages/streams/test_streams.py::test_counts_and_times_are_those_of_the_server[Ours-slowly-0]",
+        "judge/outages/streams/test_streams.py::test_a_failed_stream_is_no_exception_of_the_script[Ours-cut]",
     ),
     "held connections": (
-        "ground_truth/connections/test_runs.py::test_held_connections_are_valid",
-        "ground_truth/connections/test_runs.py::test_drops_at_workers_are_counted_with_their_code_and_redacted_reason",
+        "judge/checks/load/connections/test_runs.py::test_held_connections_are_valid",
+        "judge/checks/load/connections/test_runs.py::test_drops_at_workers_are_counted_with_their_code_and_redacted_reason",
     ),
     # Load and ways of running
     "a load for each class": (
@@ -175,53 +175,53 @@ FEATURES = {
         "load/scheduling/test_succession.py::test_a_class_that_never_started_is_unknown[run-0]",
     ),
     "open load": (
-        "load/timing/test_open_load.py::test_a_rate_is_kept_and_every_arrival_is_one_request[options0]",
-        "load/timing/test_open_load.py::test_what_no_user_can_issue_in_time_is_dropped_counted_and_told",
+        "load/scheduling/timing/test_open_load.py::test_a_rate_is_kept_and_every_arrival_is_one_request[options0]",
+        "load/scheduling/timing/test_open_load.py::test_what_no_user_can_issue_in_time_is_dropped_counted_and_told",
     ),
     "arrivals dropped in an outage": (
-        "ground_truth/outages/test_dropped_arrivals.py::test_a_restart_that_outlasts_the_lateness[healthy]",
-        "ground_truth/outages/test_dropped_arrivals.py::test_a_restart_that_outlasts_the_lateness[overloaded]",
+        "judge/outages/truth/test_dropped_arrivals.py::test_a_restart_that_outlasts_the_lateness[healthy]",
+        "judge/outages/truth/test_dropped_arrivals.py::test_a_restart_that_outlasts_the_lateness[overloaded]",
     ),
     "load shapes, stages": (
-        "load/timing/test_rate_shape.py::test_a_shape_offers_the_area_under_its_stages_and_ends_the_run[alone]",
-        "load/timing/test_rate_shape.py::test_a_shape_that_the_server_cannot_follow_is_unknown",
+        "load/scheduling/timing/test_rate_shape.py::test_a_shape_offers_the_area_under_its_stages_and_ends_the_run[alone]",
+        "load/scheduling/timing/test_rate_shape.py::test_a_shape_that_the_server_cannot_follow_is_unknown",
     ),
     "the account of the load": (
-        "ground_truth/account/test_runs.py::test_the_healthy_twins_pass[run-0]",
-        "ground_truth/account/test_runs.py::test_all_missing_load_is_named[run-0]",
+        "judge/checks/load/account/test_runs.py::test_the_healthy_twins_pass[run-0]",
+        "judge/checks/load/account/test_runs.py::test_all_missing_load_is_named[run-0]",
     ),
     "idle users, missing rows and unreached pages": (
-        "ground_truth/account/test_idle_users.py::test_users_that_are_silent_by_design_pass[locust-0]",
-        "ground_truth/account/test_idle_users.py::test_users_that_do_nothing_are_missing[locust-0]",
+        "judge/checks/load/account/test_idle_users.py::test_users_that_are_silent_by_design_pass[locust-0]",
+        "judge/checks/load/account/test_idle_users.py::test_users_that_do_nothing_are_missing[locust-0]",
     ),
     "failing workers and missing variables": (
-        "ground_truth/account/test_workers.py::test_workers_with_the_variables_that_they_read_pass",
-        "ground_truth/account/test_workers.py::test_a_worker_without_them_is_named",
+        "judge/checks/load/account/test_workers.py::test_workers_with_the_variables_that_they_read_pass",
+        "judge/checks/load/account/test_workers.py::test_a_worker_without_them_is_named",
     ),
     "merging during the run": (
         "records/merging/test_merging.py::test_histograms_and_outages_equal_those_of_the_files[1]",
         "records/merging/test_merging.py::test_the_sums_never_hide_damage",
     ),
     "workers": (
-        "ground_truth/account/test_runs.py::test_the_healthy_twins_pass[workers-2]",
-        "ground_truth/account/test_runs.py::test_all_missing_load_is_named[workers-2]",
+        "judge/checks/load/account/test_runs.py::test_the_healthy_twins_pass[workers-2]",
+        "judge/checks/load/account/test_runs.py::test_all_missing_load_is_named[workers-2]",
     ),
     "swarmproof worker": (
         "load/fleet/joining/test_runs.py::test_a_worker_with_the_key_needs_only_the_address",
         "load/fleet/joining/test_channel.py::test_a_worker_with_another_key_is_named_on_both_sides",
     ),
     "changing workers": (
-        "ground_truth/churn/test_moves.py::test_staged_classes_and_finished_users_survive_a_join_and_a_departure",
-        "ground_truth/churn/test_moves.py::test_only_the_running_users_of_a_killed_worker_start_again",
+        "load/fleet/churn/test_moves.py::test_staged_classes_and_finished_users_survive_a_join_and_a_departure",
+        "load/fleet/churn/test_moves.py::test_only_the_running_users_of_a_killed_worker_start_again",
     ),
-    "lost workers": both("ground_truth/churn/test_account.py::test_a_lost_worker_fails_the_run_unless_it_is_tolerated"),
+    "lost workers": both("load/fleet/churn/test_account.py::test_a_lost_worker_fails_the_run_unless_it_is_tolerated"),
     "long histories": (
         "judge/parts/test_parts.py::test_a_read_only_run_and_its_export_are_judged_in_parts[False]",
         "judge/parts/test_parts.py::test_a_read_only_run_and_its_export_are_judged_in_parts[True]",
     ),
     "queues in a result": (
-        "ground_truth/queues/test_runs.py::test_spare_users_pass_and_their_waits_are_no_time[run-0]",
-        "ground_truth/queues/test_runs.py::test_a_rate_without_rows_is_missing_load[100-run-0]",
+        "load/feeds/queues/truth/test_runs.py::test_spare_users_pass_and_their_waits_are_no_time[run-0]",
+        "load/feeds/queues/truth/test_runs.py::test_a_rate_without_rows_is_missing_load[100-run-0]",
     ),
     "returning feeds": (
         "load/feeds/test_returning_runs.py::test_rows_are_used_again_after_a_dip[0]",
@@ -232,23 +232,23 @@ FEATURES = {
         "load/feeds/test_fleet.py::test_a_file_that_cannot_be_read_ends_the_run_before_it_begins",
     ),
     "numbers of users and iterations, metrics of booleans": (
-        "load/numbering/test_numbers.py::test_all_kinds_of_users_and_tasks_are_numbered[locust-3-None]",
-        "load/numbering/test_numbers.py::test_three_workers_number_the_visits_and_iterations_of_loads",
+        "load/api/numbering/test_numbers.py::test_all_kinds_of_users_and_tasks_are_numbered[locust-3-None]",
+        "load/api/numbering/test_numbers.py::test_three_workers_number_the_visits_and_iterations_of_loads",
     ),
     "the web UI": (
         "end_to_end/test_conclusions.py::test_every_output_shows_what_the_server_did[in_web_ui-protocol-valid]",
         "end_to_end/test_conclusions.py::test_a_later_test_in_the_web_ui_does_not_hide_an_invalid_one[locust]",
     ),
     "plain Locust": (
-        "ground_truth/ledgers/test_runs.py::test_ledgers_agree_with_the_log[headless-few]",
+        "workloads/ledger/truth/test_runs.py::test_ledgers_agree_with_the_log[headless-few]",
         "end_to_end/test_conclusions.py::test_every_output_shows_what_the_server_did[under_locust-ledger-invalid]",
     ),
     "run_plan": (
-        "running/api/test_run_plan.py::test_the_result_agrees_with_the_stored_run",
+        "supervisor/api/test_run_plan.py::test_the_result_agrees_with_the_stored_run",
         "end_to_end/test_conclusions.py::test_every_output_shows_what_the_server_did[through_run_plan-ledger-unknown]",
     ),
     "thresholds, script metrics": both(
-        "load/observing/test_script_metrics.py::test_figures_and_thresholds_agree_with_the_script[HttpUser-2]"
+        "load/script/test_script_metrics.py::test_figures_and_thresholds_agree_with_the_script[HttpUser-2]"
     ),
     "limits on redirected requests": (
         "judge/limits/test_redirected_runs.py::test_usual_redirects_leave_limits_decided",
@@ -263,8 +263,8 @@ FEATURES = {
     ),
     # Checks
     "ledger": (
-        "ground_truth/ledgers/test_runs.py::test_ledgers_agree_with_the_log[headless-few]",
-        "ground_truth/ledgers/test_runs.py::test_ledgers_agree_with_the_log[plan-all]",
+        "workloads/ledger/truth/test_runs.py::test_ledgers_agree_with_the_log[headless-few]",
+        "workloads/ledger/truth/test_runs.py::test_ledgers_agree_with_the_log[plan-all]",
     ),
     "ledger blocks in setups": (
         "workloads/ledger/test_setup_writes.py::test_writes_and_edits_of_setups_are_checked[http-0-healthy]",
@@ -279,18 +279,18 @@ FEATURES = {
         "workloads/ledger/test_risk.py::test_a_server_that_keeps_nothing_does_not_pass_with_writes_after_the_kill",
     ),
     "values": (
-        "ground_truth/values/test_runs.py::test_the_counts_equal_the_damage[workers-plain-entries]",
-        "ground_truth/values/test_runs.py::test_the_counts_equal_the_damage[workers-empties]",
+        "workloads/ledger/values/test_runs.py::test_the_counts_equal_the_damage[workers-plain-entries]",
+        "workloads/ledger/values/test_runs.py::test_the_counts_equal_the_damage[workers-empties]",
     ),
     "resources": (
-        "ground_truth/resources/test_runs.py::test_the_verdict_and_counts_equal_the_truth[workers-etag-login]",
-        "ground_truth/resources/test_runs.py::test_the_verdict_and_counts_equal_the_truth[workers-damaged-login]",
+        "workloads/resources/test_runs.py::test_the_verdict_and_counts_equal_the_truth[workers-etag-login]",
+        "workloads/resources/test_runs.py::test_the_verdict_and_counts_equal_the_truth[workers-damaged-login]",
     ),
     "races": (
-        "ground_truth/resources/test_runs.py::test_the_verdict_and_counts_equal_the_truth[workers-etag-login]",
-        "ground_truth/resources/test_runs.py::test_the_verdict_and_counts_equal_the_truth[workers-etag-racy]",
+        "workloads/resources/test_runs.py::test_the_verdict_and_counts_equal_the_truth[workers-etag-login]",
+        "workloads/resources/test_runs.py::test_the_verdict_and_counts_equal_the_truth[workers-etag-racy]",
     ),
-    "invariants": both("ground_truth/invariants/test_runs.py::test_every_instance_is_asked"),
+    "invariants": both("workloads/invariants/test_runs.py::test_every_instance_is_asked"),
     "list-append": both("end_to_end/test_own_store.py::test_a_store_of_transactions_is_judged_by_them"),
     # Workloads whose users run in the test's process, against a real server
     "set, counter, queue, lock": (
@@ -302,8 +302,8 @@ FEATURES = {
     "bank": both("users/store/test_transaction_workloads.py::test_the_accounts_always_hold_the_same"),
     # Systems
     "StoreUser, keys, command clusters, the private network, partition": (
-        "ground_truth/clusters/test_runs.py::test_a_run_agrees_with_the_logs[command-partition-healthy]",
-        "ground_truth/clusters/test_runs.py::test_a_run_agrees_with_the_logs[command-partition-loses]",
+        "systems/clusters/test_runs.py::test_a_run_agrees_with_the_logs[command-partition-healthy]",
+        "systems/clusters/test_runs.py::test_a_run_agrees_with_the_logs[command-partition-loses]",
     ),
     "etcd": (
         "end_to_end/test_etcd.py::test_a_killed_etcd_leader_costs_time_and_no_write[20]",
@@ -351,18 +351,18 @@ FEATURES = {
         "commands/acceptance_tests/test_integration_test.py::test_every_lie_is_counted_once_and_by_its_name",
     ),
     "capacity": (
-        "running/search/test_capacity.py::test_max_rate_is_never_exceeded_and_gives_a_lower_bound",
-        "running/search/test_capacity.py::test_a_server_that_is_too_slow_for_any_load_has_no_capacity",
+        "supervisor/search/test_capacity.py::test_max_rate_is_never_exceeded_and_gives_a_lower_bound",
+        "supervisor/search/test_capacity.py::test_a_server_that_is_too_slow_for_any_load_has_no_capacity",
     ),
     "explore": both(
-        "running/search/test_explore.py::"
+        "supervisor/search/test_explore.py::"
         "test_a_loss_is_found_without_a_fault_in_the_plan_and_counted_as_the_server_does"
     ),
     "compare": both("end_to_end/test_compare.py::test_only_a_change_to_the_slower_server_fails"),
     # A whole search takes minutes, so these shrink a real run with simulated repetitions.
     "shrink": (
-        "running/search/test_shrink.py::test_without_time_it_is_incomplete_and_writes_the_plan_that_failed",
-        "running/search/test_shrink.py::test_only_a_finished_search_says_not_reproduced",
+        "supervisor/search/test_shrink.py::test_without_time_it_is_incomplete_and_writes_the_plan_that_failed",
+        "supervisor/search/test_shrink.py::test_only_a_finished_search_says_not_reproduced",
     ),
     # Faults on real processes, mostly without Locust. The fault takes effect; or it fails, and that is recorded.
     "term, pause": (
@@ -389,8 +389,8 @@ FEATURES = {
         "faults/kinds/test_cluster_faults.py::test_toxics_that_nobody_met_have_no_effect",
     ),
     "mode, rpc-errors, disconnect": (
-        "running/test_supervisor.py::test_a_server_can_be_asked_to_misbehave",
-        "running/test_run.py::test_a_link_that_repeats_replies_is_convicted_and_errors_on_request_are_seen",
+        "supervisor/test_supervisor.py::test_a_server_can_be_asked_to_misbehave",
+        "supervisor/test_run.py::test_a_link_that_repeats_replies_is_convicted_and_errors_on_request_are_seen",
     ),
     "disk-full, io-error": (
         "faults/kinds/test_disks.py::test_a_program_that_ends_at_an_error_of_its_disk_is_started_again",
@@ -413,8 +413,8 @@ FEATURES = {
         "faults/kinds/test_clock.py::test_nobody_who_asks_for_the_time_means_no_effect",
     ),
     "spike": (
-        "ground_truth/spikes/test_runs.py::test_the_server_gets_the_multiplied_load_and_then_the_usual_one[users]",
-        "ground_truth/spikes/test_runs.py::test_a_server_that_a_spike_breaks_is_invalid",
+        "judge/outages/spikes/test_runs.py::test_the_server_gets_the_multiplied_load_and_then_the_usual_one[users]",
+        "judge/outages/spikes/test_runs.py::test_a_server_that_a_spike_breaks_is_invalid",
     ),
     "command": (
         "faults/kinds/test_commands.py::test_a_command_with_a_check_is_seen_and_undone",

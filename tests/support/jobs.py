@@ -11,15 +11,15 @@ from tests.support import features
 MAIN = "main"
 #: The jobs that each of the three levels adds to the one before: `make test`, .ci/run and the release check.
 SUITE = (MAIN,)
-LANDING = ("truth", "site", "root", "further")
-RELEASE = ("kubernetes", "containers", "soak", "stores", "extended")
+LANDING = ("site", "root", "further")
+RELEASE = ("kubernetes", "containers", "stores", "extended")
 #: The jobs of the real runs that `make test-changed` chooses from.
 LONG = (*RELEASE, "further")
 #: A marker takes a test into the job of its name. The first of these that a test has decides.
 MARKERS = (*RELEASE, *LANDING)
 JOBS = (*SUITE, *MARKERS)
 #: These jobs collect only the files in which `grep -E` finds the pattern, because collecting all takes long.
-FILE_PATTERNS = {job: rf"mark\.{job}" for job in ("kubernetes", "containers", "soak", "stores", "truth", "site")}
+FILE_PATTERNS = {job: rf"mark\.{job}" for job in ("kubernetes", "containers", "stores", "site")}
 FILE_PATTERNS["root"] = r"mark\.root|also_as_root"
 
 #: For a test of code that takes another path as root: CI runs the main suite as an ordinary user.
@@ -37,19 +37,22 @@ def job_of_item(item: pytest.Item) -> str:
 
 
 def divide_cases(cases: list[pytest.Function]) -> None:
-    """Apply `extended_except` and `sample` to the cases of one parametrized test."""
-    if marker := cases[0].get_closest_marker("extended_except"):
+    """Apply `extended(keep=IDS)` and `further(keep=COUNT)` to the cases of one parametrized test."""
+    kept = {marker.name: marker.kwargs["keep"] for marker in cases[0].own_markers if "keep" in marker.kwargs}
+    for case in cases:
+        case.own_markers[:] = [marker for marker in case.own_markers if "keep" not in marker.kwargs]
+    if "extended" in kept:
         # Otherwise, renaming a case would remove it from `make test`.
-        if unknown := set(marker.args) - {case.callspec.id for case in cases}:
+        if unknown := set(kept["extended"]) - {case.callspec.id for case in cases}:
             raise pytest.Collector.CollectError(f"{cases[0].originalname} has no cases {sorted(unknown)}")
         for case in cases:
-            if case.callspec.id not in marker.args:
+            if case.callspec.id not in kept["extended"]:
                 case.add_marker(pytest.mark.extended)
-    if marker := cases[0].get_closest_marker("sample"):
+    if "further" in kept:
         # The first case is usually the plainest. Evenly spaced others could all share one parameter of a product.
         others = [case for case in cases if job_of_item(case) == MAIN][1:]
         Random(cases[0].originalname).shuffle(others)
-        for case in others[marker.args[0] - 1 :]:
+        for case in others[kept["further"] - 1 :]:
             case.add_marker(pytest.mark.further)
 
 

@@ -15,7 +15,7 @@ fault = [{ kind = "kill", target = "n1", at = "1s", for = "0.5s" }]
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize(("shared", "exit_code"), [("true", 0), pytest.param("false", 1, marks=pytest.mark.soak)])
+@pytest.mark.parametrize(("shared", "exit_code"), [("true", 0), ("false", 1)])
 def test_verdict(shared: str, exit_code: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     package = tmp_path / "flat-1.dist-info"
     package.mkdir()

@@ -92,7 +92,7 @@ def keep_numbers_in_doubles(sock: Any, _: Any) -> None:
             sock.sendall(codec.encode(int(float(request_id)), text))
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("engine", [False, True], ids=["scripted", "engine"])
 def test_a_server_that_keeps_numbers_in_doubles_gives_ids_back_unchanged(engine: bool) -> None:
     server = StreamServer(("127.0.0.1", 0), keep_numbers_in_doubles)

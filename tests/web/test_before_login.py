@@ -35,7 +35,7 @@ def add_login(web_ui, **_):
 """
 
 
-@pytest.mark.extended_except("plain")
+@pytest.mark.extended(keep=["plain"])
 @pytest.mark.parametrize(
     ("command", "imports"), [(LOCUST, "Ledger"), (LOCUST, "Feed"), (RUN, "")], ids=["plain", "feed", "run"]
 )

@@ -20,7 +20,7 @@ def test_a_host_that_can_be_no_name_is_one_that_cannot_be_resolved(host: str, tl
         dial(Endpoint(host, 9000, tls=tls), 5.0)
 
 
-@pytest.mark.sample(2)
+@pytest.mark.further(keep=2)
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
 @pytest.mark.parametrize("read_bytes", [3, 1_000, 65_536])
 def test_no_plaintext_is_held_back_however_records_are_split(

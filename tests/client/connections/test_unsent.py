@@ -139,7 +139,7 @@ def test_a_server_that_says_goodbye_with_its_last_answer_is_left_politely_and_me
         assert polite.closed_with == [1001] * 4, "the Close frame was answered"
 
 
-@pytest.mark.extended_except("WebSocketEchoUser")
+@pytest.mark.extended(keep=["WebSocketEchoUser"])
 @pytest.mark.parametrize("user_class", [WebSocketEchoUser, WebSocketPerformanceUser])
 def test_while_the_connection_is_being_closed(user_class: Any) -> None:
     """One greenlet says goodbye and listens on; another goes on asking."""

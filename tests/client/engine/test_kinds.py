@@ -224,7 +224,7 @@ def test_an_honest_servers_replies_are_counted_once_each_and_nobody_is_accused(
         assert all(before != after for before, after in pairwise(states)), "on and off in turn"
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("depth", [1, 4])
 @pytest.mark.parametrize("kind", KINDS.values(), ids=list(KINDS))
 def test_all_kinds_enter_the_fast_path_and_stay_there(kind: Kind, depth: int) -> None:

@@ -91,7 +91,7 @@ def eventually(condition: Any) -> None:
             gevent.sleep(0.002)
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @every_kind
 @pytest.mark.parametrize("depth", [1, 4])
 def test_a_request_is_answered_wherever_the_scenario_makes_it(kind: Kind, depth: int) -> None:

@@ -78,7 +78,7 @@ class BusyServer(EnvelopeServer):
             super()._answer(peer, message, kind, following)
 
 
-@pytest.mark.extended_except("ReorderingServer-16")
+@pytest.mark.extended(keep=["ReorderingServer-16"])
 @pytest.mark.parametrize(
     ("server_class", "depth"), [(PieceServer, 1), (PieceServer, 16), (ReorderingServer, 16), (BusyServer, 16)]
 )

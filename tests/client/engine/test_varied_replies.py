@@ -161,7 +161,7 @@ def assert_rejected(peer: Peer, path: str, write_wrong: Callable[[Any], bytes]) 
         assert peer.failures or peer.strays
 
 
-@pytest.mark.sample(2)
+@pytest.mark.further(keep=2)
 @every_peer
 def test_correct_replies_stay_on_the_fast_path(make: Any) -> None:
     with closing(make()) as peer:
@@ -171,7 +171,7 @@ def test_correct_replies_stay_on_the_fast_path(make: Any) -> None:
         assert (peer.successes, peer.failures, peer.strays) == (20 * DEPTH, [], [])
 
 
-@pytest.mark.sample(4)
+@pytest.mark.further(keep=4)
 @every_peer
 @pytest.mark.parametrize("seed", range(4))
 def test_correct_replies_count_once_however_they_arrive(make: Any, seed: int) -> None:
@@ -216,7 +216,7 @@ def test_wrong_acknowledgement(path: str, change: Any) -> None:
     assert_rejected(peer, path, lambda reply: peer.write(reply | change))
 
 
-@pytest.mark.sample(8)
+@pytest.mark.further(keep=8)
 @pytest.mark.parametrize(("make", "place"), [*((Device, at) for at in (0, 2, 3, -1)), (Rpc, 0), (Rpc, -1)])
 def test_corrupted_byte(path: str, make: Any, place: int) -> None:
     def corrupt(reply: Any) -> bytes:
@@ -228,7 +228,7 @@ def test_corrupted_byte(path: str, make: Any, place: int) -> None:
     assert_rejected(peer, path, corrupt)
 
 
-@pytest.mark.sample(8)
+@pytest.mark.further(keep=8)
 @pytest.mark.parametrize("method", METHODS)
 @pytest.mark.parametrize(
     ("dialect", "change"),
@@ -249,7 +249,7 @@ def test_wrong_rpc_member(path: str, method: str, dialect: str, change: Any) -> 
     assert_rejected(peer, path, lambda reply: peer.write(reply | change))
 
 
-@pytest.mark.sample(6)
+@pytest.mark.further(keep=6)
 @pytest.mark.parametrize(
     ("method", "key", "alter"),
     [
@@ -279,7 +279,7 @@ def test_a_check_of_a_subclass_sees_every_reply() -> None:
     assert_rejected(peer, "stream", lambda reply: peer.write(reply | {"stale": True}))
 
 
-@pytest.mark.sample(5)
+@pytest.mark.further(keep=5)
 @pytest.mark.parametrize(
     "change", [{"version": 2}, {"msg_type": 1}, {"request_id": 2**40}, {"timestamp_ms": 2**40}, {"payload": bytes(64)}]
 )

@@ -27,7 +27,7 @@ def write_manifests(folder: str) -> None:
     Path(folder, "app.json").write_text(json.dumps(listed(*objects)))
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize(("folder", "given"), [(".", None), ("deploy/k8s", None), ("k8s", Path("k8s/app.json"))])
 def test_the_plan_lacks_only_its_context(folder: str, given: Path | None) -> None:
     write_manifests(folder)
@@ -88,7 +88,7 @@ TO_A, TO_B = {"name": "a", "port": 80}, {"name": "b", "port": 81}
 DEFAULT = {"service": {"name": "a", "port": {"number": 80}}}
 
 
-@pytest.mark.sample(2)
+@pytest.mark.further(keep=2)
 @pytest.mark.parametrize(
     "objects",
     [
@@ -118,7 +118,7 @@ def test_the_locustfiles_protocol_decides_and_alternatives_are_listed() -> None:
     assert re.findall('# host = "(.*)"', Path("plan.toml").read_text()) == ["grpc://{c:81}", "grpc://{a:80}"]
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize(
     ("files", "expected"),
     [

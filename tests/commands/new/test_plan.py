@@ -155,7 +155,7 @@ MQTT = "class Sensor(MqttUser):\n    host = 'localhost'\n    port = 1884\n"
 GRPC = "class Greeter(GrpcUser):\n    host: str = 'localhost:50051'\n"
 
 
-@pytest.mark.sample(2)
+@pytest.mark.further(keep=2)
 @pytest.mark.parametrize(
     ("text", "command", "given", "host", "port"),
     [

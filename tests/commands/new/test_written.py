@@ -27,7 +27,7 @@ def test_it_writes_a_folder_of_small_files(written: Written) -> None:
     assert line in (written.folder / file).read_text(encoding="utf-8")
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 def test_what_it_writes_is_in_good_order(written: Written) -> None:
     rules = ["--select", "E,F,W,B,C4,UP,SIM,PL,RUF,PT,RET,PERF", "--ignore", "PLR2004"]
     for rest in (["check", *rules], ["format", "--check"]):

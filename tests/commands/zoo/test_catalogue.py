@@ -28,7 +28,7 @@ def test_only_the_bugs_own_plan_plants_it(exhibit: Exhibit) -> None:
     assert "--bug" not in exhibit.twin_plan_of.plan(1)
 
 
-@pytest.mark.sample(11)
+@pytest.mark.further(keep=11)
 @exhibits
 def test_the_seed_moves_the_faults_and_the_same_seed_does_not(exhibit: Exhibit) -> None:
     scenario = exhibit.scenario

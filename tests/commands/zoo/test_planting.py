@@ -32,7 +32,7 @@ def start(server: str, *options: str, switch: str = "") -> subprocess.CompletedP
     )
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("server", BUGS_OF)
 def test_a_bug_without_the_second_switch_is_refused_in_one_sentence(server: str) -> None:
     done = start(server, "--bug", next(iter(BUGS_OF[server])))

@@ -22,7 +22,7 @@ SHARED = re.compile(r"running\.(api|plan)\b|targets\.(stores\b|runtime\b(?!\.(gu
 #: They start targets or inject faults.
 FOR_UNIX = (
     *("faults/", "systems/", "targets/", "core/portable/unix.py"),
-    *("commands/new/kubernetes/", "commands/new/protocol.py", "running/launcher/pods/", "running/search/shrink/"),
+    *("commands/new/kubernetes/", "commands/new/protocol.py", "supervisor/launcher/pods/", "supervisor/search/shrink/"),
 )
 #: The other uses of Unix, which Windows does not reach. Prefer `core.portable.system` to a new entry.
 GUARDED = {
@@ -30,18 +30,18 @@ GUARDED = {
     "core/open_files.py": {"import resource"},
     "core/process_identity.py": {"os.getuid"},
     "core/redaction/sent/folder.py": {"os.pwrite"},
-    "load/connections/request_ids.py": {"os.register_at_fork"},
+    "client/connections/request_ids.py": {"os.register_at_fork"},
     "load/fleet/distributed/sent_secrets.py": {"os.register_at_fork"},
     "load/locust_adapter/connections/stock_clients.py": {"select.POLLIN"},
     "load/locust_adapter/fast_requests/pools.py": {"select.POLLIN"},
     "load/locust_adapter/http_clients/hidden_failures.py": {"import fcntl"},
     "load/locust_adapter/http_clients/unread_replies.py": {"select.POLLIN"},
     "load/locust_adapter/membership/forks.py": {"os.kill", "os.WNOHANG", "signal.SIGKILL"},
-    "load/timing/due_timer.py": {"os.O_CLOEXEC", "os.O_NONBLOCK"},
+    "load/scheduling/timing/due_timer.py": {"os.O_CLOEXEC", "os.O_NONBLOCK"},
     "protocols/websocket.py": {"os.register_at_fork"},
-    "records/tracking/peer_watch.py": {"select.POLLIN"},
-    "records/tracking/receive_stamps.py": {"socket.CMSG_SPACE"},
-    "running/launcher/spare.py": {"import resource", "os.sched_getaffinity"},
+    "load/tracking/peer_watch.py": {"select.POLLIN"},
+    "load/tracking/receive_stamps.py": {"socket.CMSG_SPACE"},
+    "supervisor/launcher/spare.py": {"import resource", "os.sched_getaffinity"},
     "workloads/ledger/readers/read_client.py": {"signal.ITIMER_VIRTUAL", "signal.SIGVTALRM", "signal.setitimer"},
     "workloads/mixed_load/clean_up.py": {"os.kill", "signal.SIGHUP"},
 }

@@ -115,7 +115,7 @@ ORDINARY = [
 ]
 
 
-@pytest.mark.sample(84)
+@pytest.mark.further(keep=84)
 @pytest.mark.parametrize("secret", ["Made1upValue", "correct horse  battery", "p@ss/w0rd+x=", "lowercaseletters"])
 @pytest.mark.parametrize("syntax", SYNTAXES)
 def test_a_setting_is_learnt_whatever_its_syntax(syntax, secret):
@@ -252,7 +252,7 @@ def test_white_space_does_not_matter(gaps):
     assert redact("one or two") == "one or two"
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("is_known", [False, True])
 @pytest.mark.parametrize(
     "form", ["{}", "12:00:01 INFO key: {}", '{{"level":"info","msg":"{}"}}', "\x1b[32mapp |\x1b[0m {}"]

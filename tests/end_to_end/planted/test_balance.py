@@ -30,7 +30,7 @@ def gaps_of(result):
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("locust-0")
+@pytest.mark.extended(keep=["locust-0"])
 @pytest.mark.parametrize(("command", "workers"), [("locust", 0), ("run", 2)])
 def test_the_counts_of_a_healthy_run_are_those_of_the_server(tmp_path, command, workers):
     result = run_with("", tmp_path, command, workers)
@@ -45,7 +45,7 @@ def test_the_counts_of_a_healthy_run_are_those_of_the_server(tmp_path, command, 
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("all")
+@pytest.mark.extended(keep=["all"])
 @pytest.mark.parametrize(
     ("loss", "workers", "gaps"),
     [

@@ -38,7 +38,7 @@ class Ours(swarmproof.FastHttpUser):
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("True")
+@pytest.mark.extended(keep=["True"])
 @pytest.mark.parametrize("is_wrong", [True, False])
 def test_each_hidden_exception_counts_once(tmp_path, is_wrong):
     (tmp_path / "script.py").write_text(SCRIPT)

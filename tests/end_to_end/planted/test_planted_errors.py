@@ -13,7 +13,7 @@ SEED = 1
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("locust-3")
+@pytest.mark.extended(keep=["locust-3"])
 @pytest.mark.parametrize(("way", "count"), [("locust", 3), ("run", 8), ("worker", 8)])
 def test_a_sample_of_planted_errors(tmp_path, way, count):
     sample = random.Random(SEED).sample(cases(tmp_path, SEED, [way]), count)

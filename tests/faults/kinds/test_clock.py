@@ -51,7 +51,7 @@ def wrong_by_s(target: Target) -> float:
     return int(lines[0].split()[0]) - time.time() if len(lines) == 2 else 0.0
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("command", [IN_PYTHON, IN_C], ids=["python", "c"])
 def test_a_clock_jumps_and_is_right_again(around: Context, harness: Callable[..., Harness], command: list[str]) -> None:
     target = CommandTarget(command, around, name="teller", ready=r"log:\d")

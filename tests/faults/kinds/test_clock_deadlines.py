@@ -45,7 +45,7 @@ int main(void) {
 """
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("jump_s", [0, 3600.7, -3600.7])
 def test_waits_keep_their_length(tmp_path, jump_s):
     require_clocks()

@@ -165,7 +165,7 @@ def test_a_new_instance_that_exits_later_stops_the_deploy_at_once(tmp_path, wait
 
 
 @pytest.mark.further
-@pytest.mark.extended_except('no-orders-rollback_after = "4s"')
+@pytest.mark.extended(keep=['no-orders-rollback_after = "4s"'])
 @pytest.mark.parametrize(
     ("version", "option"), [("no-orders", 'rollback_after = "4s"'), ("failing", 'ready_within = "14s"')]
 )

@@ -83,7 +83,7 @@ def strike(
     return seen.last(record.id)
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize(
     ("kind", "error"), [("disk-full", "No space left on device"), ("io-error", "Input/output error")]
 )

@@ -84,7 +84,7 @@ def test_a_damaged_log_leaves_a_private_copy_of_its_folder(kind, db, run, strike
     assert (Path(record.originals[str(db)]).parent, private.stat().st_mode & 0o077) == (private.resolve(), 0)
 
 
-@pytest.mark.extended_except("power")
+@pytest.mark.extended(keep=["power"])
 @pytest.mark.further
 @pytest.mark.parametrize("kind", ["power", "disk-full", "io-error"])
 def test_a_fault_of_the_disk_keeps_the_data_from_before_the_start(kind, db, strike) -> None:

@@ -144,7 +144,7 @@ def test_term_signals_the_whole_group_by_default(start: Start, tmp_path: Path) -
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("plain-0")
+@pytest.mark.extended(keep=["plain-0"])
 @pytest.mark.parametrize(("option", "restarts"), [("plain", 0), ("careless", 1), ("fragile", 1)])
 def test_a_killed_child_is_replaced_by_its_parent_or_by_a_restart(
     start: Start, tmp_path: Path, option: str, restarts: int
@@ -203,7 +203,7 @@ def test_a_fault_between_two_services_spares_other_clients(start: Start, text: s
     assert all(ping(supervisor, name, 4) for name in clients)
 
 
-@pytest.mark.sample(8)
+@pytest.mark.further(keep=8)
 @pytest.mark.parametrize(
     "text",
     [

@@ -60,7 +60,7 @@ def from_plan(text: str) -> str:
     return str(parse_plan(f'[load]\nlocustfile = "envelope"\n{fault}', "p").fault[0].command)
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("shell", SHELLS, ids=lambda shell: shell[0])
 def test_a_value_arrives_like_a_plain_word(shell: list[str], monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     def output(text: str) -> str:

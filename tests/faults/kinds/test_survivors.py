@@ -29,7 +29,7 @@ def supervisor_of(folder: Path, command: str, **keys: object) -> Supervisor:
     return Supervisor(RunDirectory.create(folder, "test"), [table], seed=1, say=lambda text: None)
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("kind", [Kill, Pause])
 def test_a_signal_to_a_wrapper_has_no_effect(kind: type[Kill], tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(kind, "effect_within_s", 2.0)  # more probes would fill the backlog, since nobody accepts them

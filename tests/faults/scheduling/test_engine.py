@@ -23,7 +23,7 @@ MakeHarness = Callable[..., Harness]
 AT_ONCE = 0.05
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize(
     ("kind", "words"),
     [

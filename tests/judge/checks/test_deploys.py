@@ -111,7 +111,7 @@ def test_an_outage_that_only_the_rollback_ends_is_unknown(tmp_path, trouble, oth
     assert judge(a_run(tmp_path, canary(), *others, **trouble)).check("faults").verdict == verdict
 
 
-@pytest.mark.sample(2)
+@pytest.mark.further(keep=2)
 @pytest.mark.parametrize(
     ("fails", "others", "verdict"),
     [

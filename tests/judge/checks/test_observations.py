@@ -47,7 +47,7 @@ def test_a_kind_without_a_rule_makes_the_run_unknown_whoever_reports_it(tmp_path
         assert (judge(run).verdict, effects(run)) == ("unknown", [("smoke", "unknown")])
 
 
-@pytest.mark.sample(17)
+@pytest.mark.further(keep=17)
 @pytest.mark.parametrize("kind", [name for name, kind in KINDS.items() if kind.is_observation])
 @pytest.mark.parametrize(("from_s", "to_s", "is_within"), [(2.5, 4, True), (0.5, 3, False), (3, 60, False)])
 def test_a_fault_explains_only_what_lies_between_it_and_its_deadline(tmp_path, kind, from_s, to_s, is_within):
@@ -60,7 +60,7 @@ def test_a_fault_explains_only_what_lies_between_it_and_its_deadline(tmp_path, k
     assert found["effect"] == ("explained" if is_within and could_cause_it else rule.effect)
 
 
-@pytest.mark.sample(6)
+@pytest.mark.further(keep=6)
 @pytest.mark.parametrize("kind", [name for name, kind in KINDS.items() if kind.is_observation])
 def test_each_kind_has_its_effect_unless_its_subject_is_tolerated(tmp_path, kind):
     rule, run = KINDS[kind], a_run(tmp_path, answered())

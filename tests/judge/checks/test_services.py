@@ -40,7 +40,7 @@ def observe(run, kind, from_s, to_s=None, subject="worker"):
     append_observation(run, Observation(kind, subject, f"{subject} had trouble", START + from_s * S, to_ns))
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize(
     ("kind", "from_s", "to_s", "settings", "verdict"),
     [
@@ -89,7 +89,7 @@ def test_a_killed_child_must_be_replaced_by_the_deadline(tmp_path, figures, tole
     assert {one.verdict for one in judge(run).checks if one.name == "services"} | {"valid"} == {verdict, "valid"}
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize(
     ("restarts", "back_off_s", "kind"),
     [([(4, 19)], 0, LATE_SERVICE), ([(4, 19)], 14, RESTART), ([(4, 19), (20, None)], 0, UNRECOVERED)],

@@ -29,7 +29,7 @@ SIMULATED = [
 ]
 REAL = [
     *(pytest.param(one, marks=pytest.mark.slow if one in runs.SAMPLE else pytest.mark.extended) for one in runs.REAL),
-    *(pytest.param(one, marks=pytest.mark.soak) for one in runs.OF_STORES),
+    *(pytest.param(one, marks=pytest.mark.stores) for one in runs.OF_STORES),
 ]
 #: Other runs have the same kinds of file, and get a sample of the damages.
 WITH_EVERY_DAMAGE = ("ledger-run", "list-append-run", "resource-master")

@@ -77,7 +77,7 @@ def healthy(tmp_path: Path) -> Path:
     return runs.simulated_run(tmp_path / "run", "set", "raft", 0)
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("workload", ["keys", "set", "list-append"])
 @pytest.mark.parametrize(
     ("name", "verdict"),
@@ -215,7 +215,7 @@ def test_a_run_without_a_list_is_compared_with_its_own_counts(earlier: Path, nam
         assert damaged_files(json.loads((earlier / "verdict.json").read_text()))
 
 
-@pytest.mark.sample(2)
+@pytest.mark.further(keep=2)
 @pytest.mark.parametrize(
     ("keys", "load", "kind", "effect"),
     [

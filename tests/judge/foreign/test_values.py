@@ -175,7 +175,7 @@ OVERSIZED = {
 }
 
 
-@pytest.mark.sample(3)
+@pytest.mark.further(keep=3)
 @pytest.mark.parametrize("cause", OVERSIZED)
 def test_oversized_input_is_refused_by_name(tmp_path: Path, cause: str) -> None:
     (tmp_path / "large").write_bytes(OVERSIZED[cause]())

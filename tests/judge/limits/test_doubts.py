@@ -32,7 +32,7 @@ from tests.judge.limits.load import LENGTH_S, START_S, Load
 FINDER = re.compile(r"\bwhy_\w+_(?:may_\w+|matters?)\b")
 SOURCE = Path(swarmproof.__file__).parent
 #: The code that evaluates limits.
-FOLDERS = ("judge/checks", "judge/limit_language", "load/control", "load/web", "running/search/capacity", "report")
+FOLDERS = ("judge/checks", "judge/limit_language", "load/control", "web", "supervisor/search/capacity", "report")
 
 
 def used_names(text):

@@ -123,7 +123,7 @@ def gate(base, run, *limits):
     return exit_code(judge_changes(list(map(read_change, limits)), base, run))
 
 
-@pytest.mark.sample(2)
+@pytest.mark.further(keep=2)
 @pytest.mark.parametrize(
     ("trouble", "own_code", "code"),
     [

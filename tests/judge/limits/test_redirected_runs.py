@@ -161,7 +161,7 @@ def outcomes(result):
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("requests")
+@pytest.mark.extended(keep=["requests"])
 @pytest.mark.parametrize(
     ("client", "arguments", "options"),
     [

@@ -52,7 +52,7 @@ def tiny(rng: random.Random, model: str) -> list[Event]:
     return events
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("model", MODELS)
 def test_the_judge_accuses_only_what_nothing_explains(model: str) -> None:
     check, step, state = MODELS[model]

@@ -93,7 +93,7 @@ def simulated(
     return events, lost
 
 
-@pytest.mark.sample(2)
+@pytest.mark.further(keep=2)
 @each_model
 def test_a_rollback_is_counted_although_later_writes_cover_it(model: str) -> None:
     for seed in range(8):
@@ -103,9 +103,9 @@ def test_a_rollback_is_counted_although_later_writes_cover_it(model: str) -> Non
         assert found.evidence["lost_writes"] in (range(1, 18) if model == "bank" else [17])
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @each_model
-@pytest.mark.parametrize("seeds", [15, pytest.param(50, marks=pytest.mark.soak)])
+@pytest.mark.parametrize("seeds", [15, pytest.param(50, marks=pytest.mark.extended)])
 def test_unanswered_and_concurrent_writes_never_raise_the_count(model: str, seeds: int) -> None:
     for seed in range(seeds):
         assert losses(model, simulated(model, seed, doubt=0.2, overlap=50)[0]).verdict == VALID, seed

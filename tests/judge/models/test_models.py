@@ -297,7 +297,7 @@ def honest(rng: random.Random, model: str) -> list[Line]:
     return lines
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("model", ["counter", "set", "queue"])
 def test_honest_stores_are_never_accused(tmp_path: Path, model: str) -> None:
     answers = [judged(tmp_path, honest(random.Random(seed), model), model=model) for seed in range(150)]

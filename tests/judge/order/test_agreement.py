@@ -25,7 +25,7 @@ def test_seeded_histories_agree(histories: int) -> None:
     assert tally["by versions"] > histories / 320
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("flavour", FLAVOURS)
 def test_true_histories_are_never_flagged(flavour: str) -> None:
     for seed in range(150):

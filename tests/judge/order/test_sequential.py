@@ -64,7 +64,7 @@ def test_no_history_at_all_makes_it_wrong(history: list[Operation], clients: lis
     compare(history)
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize(
     "kinds", [("put", "cas", "get", "get"), ("append", "get", "get"), ("put", "cas", "cas", "delete", "get", "get")]
 )

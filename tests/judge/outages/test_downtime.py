@@ -40,7 +40,7 @@ def run(tmp_path: Path) -> RunDirectory:
     return RunDirectory.create(tmp_path, "test")
 
 
-@pytest.mark.sample(6)
+@pytest.mark.further(keep=6)
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize(("fails", "second_s"), [(False, 7.5), (True, 7.5), (True, 9.5)])
 def test_a_history_gives_each_outage_exactly(run: RunDirectory, seed: int, fails: bool, second_s: float) -> None:
@@ -76,7 +76,7 @@ def test_whole_seconds_bound_the_longest_outage(seed: int, behaviour: dict[str, 
     assert 3.9 <= impact.outage_s <= 6
 
 
-@pytest.mark.sample(16)
+@pytest.mark.further(keep=16)
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize(
     ("behaviour", "outage_s"),

@@ -40,7 +40,7 @@ def test_an_outage_lasts_until_the_next_success(is_exact: bool, end_s: float, ba
         assert impact.recovery_s == pytest.approx(back_s - 5.3, abs=0.01)
 
 
-@pytest.mark.sample(2)
+@pytest.mark.further(keep=2)
 @pytest.mark.parametrize("stop_lag_s", [0, 0.11, 0.7, 2.5])
 @pytest.mark.parametrize(("end_s", "verdict"), [(8.1, UNKNOWN), (25, INVALID), (600, INVALID), (25, VALID)])
 def test_a_hang_right_after_the_last_success_is_no_recovery(end_s: float, verdict: str, stop_lag_s: float) -> None:

@@ -98,7 +98,7 @@ SERVICES: dict[str, tuple[str, float, dict[str, Any]]] = {
 }
 
 
-@pytest.mark.sample(3)
+@pytest.mark.further(keep=3)
 @pytest.mark.parametrize("service", SERVICES)
 def test_each_name_is_judged_by_itself_beside_a_healthy_one(service: str) -> None:
     verdict, rate, behaviour = SERVICES[service]

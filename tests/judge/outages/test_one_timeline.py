@@ -57,7 +57,7 @@ def report_data(run: RunDirectory) -> dict[str, Any]:
     return json.loads(found[1])
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("fails", [True, False], ids=["fails", "hangs"])
 @pytest.mark.parametrize("source", ["seconds", "history", "history of another machine"])

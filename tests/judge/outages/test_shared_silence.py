@@ -20,7 +20,7 @@ def result(seed, begin_s, meanwhile):
     return result_of(checked(Sketch(seed).users(name, 4, lambda: 0.03).case()))
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("begin_s", [1.5, 2, 2.5, 3, 4, 12])
 def test_a_silence_of_all_names_is_noticed_whenever_it_begins(begin_s):
     for seed in range(10):
@@ -34,7 +34,7 @@ def test_another_phase_of_the_script_is_no_silence(begin_s):
         assert result(seed, begin_s, "GET /other") == CLEAN, seed
 
 
-@pytest.mark.sample(4)
+@pytest.mark.further(keep=4)
 @pytest.mark.parametrize("end_s", [19.5, 99])
 @pytest.mark.parametrize("rare_s", [3, 12.2, 14, 16, 19.6, 25, 29.9])
 def test_one_rare_request_does_not_explain_a_silence(rare_s, end_s):

@@ -22,7 +22,7 @@ def hang(world: Sketch, sent_s: float, until_s: float, ending: str, name: str = 
         world.recorder.record(name, *times, ENDINGS[ending])
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("has_fault", [False, True])
 @pytest.mark.parametrize("ending", ENDINGS)
 @pytest.mark.parametrize(("begin_s", "until_s"), [(29.4, 42), (29.8, 34), (26, 60), (28.5, 33)])

@@ -7,7 +7,7 @@ from swarmproof.judge.transactions import components as module
 from swarmproof.judge.transactions.components import ALONE, components
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("few", [0, 3000], ids=["rounds over arrays", "one by one"])
 def test_components_are_what_reaches_each_other(few: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(module, "_FEW_EDGES", few)

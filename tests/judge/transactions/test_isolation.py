@@ -91,7 +91,7 @@ def test_good_histories_refute_nothing(name: str) -> None:
     assert (found.anomalies, levels.strongest(found.refuted)) == ([], [levels.STRICT_SERIALIZABLE])
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("kind", KEEPS)
 def test_an_honest_database_is_never_accused(kind: str) -> None:
     """And of some histories it is seen that it keeps no more than that."""

@@ -67,7 +67,7 @@ def test_what_was_there_at_first_can_be_stated() -> None:
     assert levels.weakest(judge_registers([txn("x:7")], initial=8).refuted) == [levels.READ_UNCOMMITTED]
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("kind", KEEPS)
 def test_an_honest_database_is_never_accused(kind: str) -> None:
     for seed in range(6):
@@ -107,7 +107,7 @@ def test_windows_without_an_anomaly_do_not_establish_a_level(monkeypatch: pytest
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("histories", [150, pytest.param(2000, marks=pytest.mark.soak)])
+@pytest.mark.parametrize("histories", [150, pytest.param(2000, marks=pytest.mark.extended)])
 def test_scheduling_agrees_with_the_search_over_all_pairs(histories: int) -> None:
     answers = []
     for seed in range(histories):

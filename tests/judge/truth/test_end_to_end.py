@@ -41,7 +41,7 @@ REQUIRES = {
 def marks_of(case: Case) -> list[pytest.MarkDecorator]:
     """A plan's faults and deadlines follow the clock; `clusters` has the real run with lost writes."""
     if case not in SAMPLE:
-        return [pytest.mark.soak]
+        return [pytest.mark.stores]
     return [] if case.way == MASTER else [pytest.mark.extended]
 
 

@@ -2,7 +2,6 @@
 
 import ast
 import sys
-from pathlib import Path
 
 import pytest
 
@@ -10,12 +9,16 @@ from swarmproof.judge.claims import known_claims
 from swarmproof.supervisor.plan.schema import TARGET_KINDS
 from swarmproof.users.store.base import KEYS
 from swarmproof.users.store.workloads import WORKLOADS
+from tests.support.processes import ROOT
 from tests.support.truth import cases, entries, store, truth
 from tests.support.truth.simulation import Simulation
 from tests.systems.clusters.live import CASES as CLUSTER_CASES
 
-INDEPENDENT = ("store", "server", "truth", "entries", "expected", "renaming")
-INDEPENDENT += ("ledgers.cases", "ledgers.application", "ledgers.truth", "clusters.node")
+INDEPENDENT = (
+    *(f"tests.support.truth.{name}" for name in ("store", "server", "truth", "entries", "expected", "renaming")),
+    *(f"tests.workloads.ledger.truth.{name}" for name in ("cases", "application", "truth")),
+    "tests.systems.clusters.node",
+)
 
 
 def test_every_workload_has_an_entry_and_a_real_run() -> None:
@@ -39,11 +42,11 @@ def test_real_runs_cover_every_possible_pair() -> None:
 
 @pytest.mark.parametrize("module", INDEPENDENT)
 def test_the_truth_shares_no_code_with_the_product(module: str) -> None:
-    source = Path(__file__).parent.joinpath(*module.split(".")).with_suffix(".py")
+    source = ROOT.joinpath(*module.split(".")).with_suffix(".py")
     nodes = list(ast.walk(ast.parse(source.read_text())))
     imported = {alias.name for node in nodes if isinstance(node, ast.Import) for alias in node.names}
     imported |= {str(node.module) for node in nodes if isinstance(node, ast.ImportFrom)}
-    imported -= {f"tests.support.truth.{name}" for name in INDEPENDENT}
+    imported -= set(INDEPENDENT)
     assert {name.partition(".")[0] for name in imported} <= sys.stdlib_module_names
 
 

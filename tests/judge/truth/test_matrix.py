@@ -23,7 +23,7 @@ from tests.support.truth.expected import (
 )
 from tests.support.truth.simulation import HEAL_NS, RECOVERY_WITHIN_S, S, Simulation, write_run
 
-SEEDS = [0, *(pytest.param(seed, marks=pytest.mark.soak) for seed in (1, 2))]
+SEEDS = [0, *(pytest.param(seed, marks=pytest.mark.extended) for seed in (1, 2))]
 COUNTING = [name for name, entry in WORKLOADS.items() if NO_LOST_WRITES in entry.decides]
 
 simulated = cache(Simulation)
@@ -35,7 +35,11 @@ def verdict_of(path: Path, simulation: Simulation, **options: Any) -> dict[str, 
 
 def cells() -> Iterator[Any]:
     """Yield every behaviour for the claims that a workload decides, and three behaviours for the other claims."""
-    undecided = {store.HEALTHY: pytest.mark.truth, store.LOSES: pytest.mark.truth, store.STALE: pytest.mark.extended}
+    undecided = {
+        store.HEALTHY: pytest.mark.further,
+        store.LOSES: pytest.mark.further,
+        store.STALE: pytest.mark.extended,
+    }
     for workload, behaviour, claim in product(WORKLOADS, store.BEHAVIOURS, [None, *CLAIMS]):
         if claim in (None, *WORKLOADS[workload].decides):
             yield pytest.param(0, workload, behaviour, claim)
@@ -45,7 +49,7 @@ def cells() -> Iterator[Any]:
             yield pytest.param(1, workload, behaviour, claim, marks=pytest.mark.extended)
 
 
-@pytest.mark.sample(28)
+@pytest.mark.further(keep=28)
 @pytest.mark.parametrize(("seed", "workload", "behaviour", "claim"), list(cells()))
 def test_verdict_and_counts(tmp_path: Path, seed: int, workload: str, behaviour: str, claim: str | None) -> None:
     simulation = simulated(workload, behaviour, seed)
@@ -60,7 +64,7 @@ def test_verdict_and_counts(tmp_path: Path, seed: int, workload: str, behaviour:
         assert (verdict["losses"]["lost"], verdict["losses"]["at_least"]) == (0, True)
 
 
-@pytest.mark.sample(6)
+@pytest.mark.further(keep=6)
 @pytest.mark.parametrize("behaviour", [store.HEALTHY, *store.UNAVAILABLE])
 @pytest.mark.parametrize("kind", TARGET_KINDS)
 def test_users_without_a_history_decide_recovery(tmp_path: Path, kind: str, behaviour: str) -> None:
@@ -71,14 +75,14 @@ def test_users_without_a_history_decide_recovery(tmp_path: Path, kind: str, beha
     assert "losses" not in verdict
 
 
-@pytest.mark.sample(7)
+@pytest.mark.further(keep=7)
 @pytest.mark.parametrize("claim", CLAIMS)
 def test_probes_confirm_no_claim(tmp_path: Path, claim: str) -> None:
     verdict = verdict_of(tmp_path, simulated("requests", store.LOSES), claim=claim, kind="postgres")
     assert verdict["verdict"] == UNKNOWN, verdict["summary"]
 
 
-@pytest.mark.sample(3)
+@pytest.mark.further(keep=3)
 @pytest.mark.parametrize("behaviour", store.UNAVAILABLE)
 @pytest.mark.parametrize("workload", [*WORKLOADS, "requests"])
 def test_a_run_that_ends_before_the_deadline_is_unknown(tmp_path: Path, workload: str, behaviour: str) -> None:
@@ -86,7 +90,7 @@ def test_a_run_that_ends_before_the_deadline_is_unknown(tmp_path: Path, workload
     assert verdict["verdict"] == UNKNOWN, verdict["summary"]
 
 
-@pytest.mark.sample(2)
+@pytest.mark.further(keep=2)
 @pytest.mark.parametrize("behaviour", store.UNAVAILABLE)
 @pytest.mark.parametrize("workload", WORKLOADS)
 def test_a_store_that_never_took_a_write_is_unknown(tmp_path: Path, workload: str, behaviour: str) -> None:
@@ -96,7 +100,7 @@ def test_a_store_that_never_took_a_write_is_unknown(tmp_path: Path, workload: st
     assert verdict["verdict"] == UNKNOWN, verdict["summary"]
 
 
-@pytest.mark.sample(2)
+@pytest.mark.further(keep=2)
 @pytest.mark.parametrize(
     ("behaviour", "claim"), [(store.HEALTHY, None), (store.HEALTHY, NO_LOST_WRITES), (store.LOSES, NO_LOST_WRITES)]
 )
@@ -107,7 +111,7 @@ def test_a_run_needs_final_reads(tmp_path: Path, workload: str, behaviour: str, 
     assert verdict["verdict"] in ({UNKNOWN, INVALID} if simulation.truth.lost else {UNKNOWN}), verdict["summary"]
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("workload", [name for name in COUNTING if name != "queue"])  # a queue has no replica reads
 def test_a_replica_that_is_still_behind_has_lost_nothing(tmp_path: Path, workload: str) -> None:
     run = write_run(tmp_path, Simulation(workload, store.LAGS, final_reads_after_ns=S // 10), claim=NO_LOST_WRITES)
@@ -133,7 +137,7 @@ def test_a_leader_that_lacks_writes_is_no_lagging_replica(tmp_path: Path, worklo
     assert "caught up" not in json.dumps(verdict.to_json())
 
 
-@pytest.mark.sample(3)
+@pytest.mark.further(keep=3)
 @pytest.mark.parametrize(("after_s", "expected"), [(RECOVERY_WITHIN_S - 1, VALID), (RECOVERY_WITHIN_S + 2, INVALID)])
 @pytest.mark.parametrize("behaviour", [store.FAILS_WRITES, store.NEVER_RECOVERS])
 @pytest.mark.parametrize("workload", [*WORKLOADS, "requests"])
@@ -144,7 +148,7 @@ def test_the_deadline_decides_a_slow_recovery(
     assert verdict["verdict"] == expected, verdict["summary"]
 
 
-@pytest.mark.sample(3)
+@pytest.mark.further(keep=3)
 @pytest.mark.parametrize("claim", [None, NO_LOST_WRITES])
 @pytest.mark.parametrize("behaviour", [store.HEALTHY, store.LOSES, store.DUPLICATES])
 @pytest.mark.parametrize("workload", COUNTING)

@@ -19,7 +19,7 @@ from tests.support.truth.simulation import TICK_NS, Simulation, write_run
 TARGETS = ("n1", "n7", "raft", "postgres", "store", "system", "shop.eu-1")
 PREFIXES = ("kv ", "queue ", "GET /", "connect ", "n1", "swarmproof-probe", "final", "ü <b>, ", "")
 CASES = [
-    *(pytest.param(one, 0, marks=() if one == store.LOSES else pytest.mark.truth) for one in store.BEHAVIOURS),
+    *(pytest.param(one, 0, marks=() if one == store.LOSES else pytest.mark.further) for one in store.BEHAVIOURS),
     *(pytest.param(one, 1, marks=pytest.mark.extended) for one in (store.HEALTHY, store.LOSES)),
 ]
 
@@ -72,7 +72,7 @@ def test_unrelated_operations_neither_hide_nor_make_a_violation(
     assert (verdict.verdict == INVALID) == is_violated, (claim, others, verdict.summary)
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 def test_export_and_check_give_the_verdict_of_the_run(
     tmp_path: Path, seed: int, workload: str, behaviour: str, claim: str | None
 ) -> None:

@@ -71,7 +71,7 @@ def _is_locusts(base: str, imported: set[str]) -> bool:
 def test_only_the_adapter_depends_on_locusts_internals() -> None:
     sources = {path: path.read_text("utf-8") for path in MODULES if "locust_adapter" not in path.parts}
     near_locust = {path: text for path, text in sources.items() if re.search(r"(?i)locust|environment|user\b", text)}
-    assert {PACKAGE / "load/user.py", PACKAGE / "users/http/user.py"} <= near_locust.keys()
+    assert {PACKAGE / "client/user.py", PACKAGE / "users/http/user.py"} <= near_locust.keys()
     assert not {str(path): found for path, text in near_locust.items() if (found := violations(text))}
 
 

@@ -81,7 +81,7 @@ def url(tmp_path, client):
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("requests")
+@pytest.mark.extended(keep=["requests"])
 @each_client
 def test_a_run_counts_the_steps(tmp_path, url, options):
     def logged(text):

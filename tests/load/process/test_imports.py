@@ -117,7 +117,7 @@ def test_a_plain_test_needs_no_check_no_page_and_no_protocol_of_ours(tmp_path):
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("run")
+@pytest.mark.extended(keep=["run"])
 @pytest.mark.parametrize(
     ("options", "processes"),
     [

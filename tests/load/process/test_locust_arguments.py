@@ -88,7 +88,7 @@ REFUSED = {
 }
 
 
-@pytest.mark.sample(5)
+@pytest.mark.further(keep=5)
 @pytest.mark.parametrize("flag", sorted({*locusts_parser()._option_string_actions} - {"-f", "--locustfile"}))
 def test_every_option_of_locust_arrives_or_is_refused_by_name(flag: str) -> None:
     action = locusts_parser()._option_string_actions[flag]
@@ -104,7 +104,7 @@ def test_every_option_of_locust_arrives_or_is_refused_by_name(flag: str) -> None
         assert getattr(sort(line)[1], action.dest) == expected != action.default
 
 
-@pytest.mark.sample(2)
+@pytest.mark.further(keep=2)
 @pytest.mark.parametrize(
     ("line", "for_locust"),
     [
@@ -151,7 +151,7 @@ def test_our_users_never_read_the_scripts_values() -> None:
     assert read_options(run["options"])["depth"] == "4"
 
 
-@pytest.mark.sample(4)
+@pytest.mark.further(keep=4)
 @pytest.mark.parametrize(
     ("line", "named"),
     [

@@ -62,7 +62,7 @@ HELD = []
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("0")
+@pytest.mark.extended(keep=["0"])
 @pytest.mark.parametrize("workers", [0, 1])
 def test_a_lack_of_files_is_no_outage_and_does_not_end_the_load(tmp_path: Path, workers: int) -> None:
     (tmp_path / "shop.py").write_text(HOARDING)

@@ -49,7 +49,7 @@ def start(run, members, **options):
     run.start("shop.py", "-t", "1h", *["--tolerate", "lag"] * ("command" not in options), users=2, rate=None, **options)
 
 
-@pytest.mark.extended_except("on a worker")
+@pytest.mark.extended(keep=["on a worker"])
 @pytest.mark.parametrize(
     ("members", "options"),
     [

@@ -125,7 +125,7 @@ class Once(Stock):
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("alone")
+@pytest.mark.extended(keep=["alone"])
 @ALONE_AND_FLEET
 def test_each_class_sends_exactly_its_load(run: Run, workers: int) -> None:
     run.begin(EVERY_KIND, workers=workers)
@@ -176,7 +176,7 @@ class Fixed(Plain):
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("alone")
+@pytest.mark.extended(keep=["alone"])
 @ALONE_AND_FLEET
 def test_work_that_was_not_done_is_recorded(run: Run, workers: int) -> None:
     run.begin(TROUBLE, "-t", "4s", "--threshold", "p50<30s", users=3, workers=workers)

@@ -161,7 +161,7 @@ def assert_chain(run: Run, since_s: float = 0.0) -> None:
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("fleet")
+@pytest.mark.extended(keep=["fleet"])
 @pytest.mark.parametrize(
     ("command", "workers"), [("run", 0), ("run", 3), ("locust", 0), ("locust", 2)], ids=["alone", "fleet", "0", "2"]
 )
@@ -200,7 +200,7 @@ class Cleaner(Stock):
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("run-0")
+@pytest.mark.extended(keep=["run-0"])
 @pytest.mark.parametrize(("command", "workers"), [("run", 0), ("run", 2), ("locust", 0)])
 def test_a_class_that_never_started_is_unknown(run: Run, command: str, workers: int) -> None:
     tolerated = ["--tolerate", "unfinished{Importer}", "--tolerate", "lag"]

@@ -65,7 +65,7 @@ def server() -> Iterator[Server]:
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("options", [(), pytest.param((*WORKER, "--stop-timeout", "1"), marks=pytest.mark.soak)])
+@pytest.mark.parametrize("options", [(), pytest.param((*WORKER, "--stop-timeout", "1"), marks=pytest.mark.extended)])
 def test_requests_without_an_event_are_accounted_for(server: Server, tmp_path: Path, options: tuple[str, ...]) -> None:
     classes = ["Plain", "Catching", "Spawning", "Measuring", "Silent", "Thinking", "Unreporting", "Logging", "Raising"]
     result = run_locust(SCENARIO, tmp_path, server.option, *options, *classes, users=len(classes), seconds=6)

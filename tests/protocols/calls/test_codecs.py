@@ -26,7 +26,7 @@ def dump(value):
     return json.dumps(value).encode()
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize(("framing", "encode"), [(Lines, dump), (ContentLength, dump), (MsgpackValues, msgpack.packb)])
 @given(values=st.lists(VALUES, max_size=3), size=st.integers(1, 40), garbage=st.binary(max_size=30))
 def test_messages_survive_any_split_and_garbage_is_a_protocol_error(framing, encode, values, size, garbage):

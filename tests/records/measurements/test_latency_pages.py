@@ -15,7 +15,7 @@ from swarmproof.records.measurements.latency import OK, LatencyRecorder, Latency
 NS = 1_000_000_000
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize(("budget_bytes", "folder"), [(10**9, ""), (20_000, ""), (0, ""), (20_000, "missing")])
 def test_windows_equal_the_samples_while_more_arrive_in_any_order(
     budget_bytes: int, folder: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

@@ -95,7 +95,7 @@ def test_the_next_step_names_a_slowdown_within_the_limits(limit, covers):
     assert ("PUT send" in step, "--threshold" in step) == (True, not covers)
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("seed", range(3))
 def test_chance_among_many_names_is_no_change(seed):
     rng = random.Random(seed)

@@ -69,7 +69,7 @@ def test_a_dropped_connection_is_published_with_its_code_but_not_the_servers_rea
     assert "4 dropped (3 × code 4403)" in run_markdown(contents)
 
 
-@pytest.mark.extended_except(FIRST.commit)
+@pytest.mark.extended(keep=[FIRST.commit])
 @pytest.mark.parametrize("commit", sorted(path.name for path in DATA.iterdir()))
 def test_no_sentence_of_an_earlier_release_is_published(tmp_path, commit):
     Release(commit, "", "").unpack(tmp_path)

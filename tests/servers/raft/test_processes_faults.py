@@ -255,7 +255,7 @@ def test_a_data_directory_that_cannot_be_used_is_refused_by_name(tmp_path: Path)
         cluster.close()
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize(
     ("options", "sentence"),
     [

@@ -239,7 +239,7 @@ class TestPersistence:
 
 
 class TestFigure8:
-    @pytest.mark.sample(3)
+    @pytest.mark.further(keep=3)
     @pytest.mark.parametrize("seed", range(8))
     def test_figure_8(self, seed):
         """Raft paper, figure 8: leaders die before or just after they replicate, again and again; no entry of an
@@ -283,14 +283,14 @@ class TestFigure8:
 
 
 class TestUnreliable:
-    @pytest.mark.sample(2)
+    @pytest.mark.further(keep=2)
     @pytest.mark.parametrize("seed", range(10))
     def test_unreliable_agreement(self, seed):
         story = Scenario(seed, nodes=5, clients=5, drop=0.1, delay_us=(200, 27 * MS), trouble_us=1 * SECOND)
         story.run()
         assert sum(client.completed for client in story.clients) > 10
 
-    @pytest.mark.sample(2)
+    @pytest.mark.further(keep=2)
     @pytest.mark.parametrize("seed", range(10))
     @pytest.mark.parametrize("drop", [0.0, 0.1])
     def test_churn(self, seed, drop):

@@ -31,7 +31,7 @@ class TestSnapshots:
         assert all(len(story.nodes[node].disk.durable.entries) < 25 for node in story.nodes)
         story.finish()
 
-    @pytest.mark.sample(3)
+    @pytest.mark.further(keep=3)
     @pytest.mark.parametrize("unreliable", [False, True])
     @pytest.mark.parametrize("crash", [False, True])
     def test_snapshot_install(self, seed, unreliable, crash):
@@ -140,7 +140,7 @@ class TestRegressions:
         assert not write.acknowledged
         story.finish()
 
-    @pytest.mark.sample(2)
+    @pytest.mark.further(keep=2)
     def test_a_kill_during_a_snapshot_loses_nothing(self, seed):
         """At every step of installing a received snapshot: after the rename and before the log is emptied, too."""
 

@@ -67,7 +67,7 @@ def run_case(address: tuple[str, int], case: Case) -> None:
         assert client.closed_by_server()
 
 
-@pytest.mark.sample(3)
+@pytest.mark.further(keep=3)
 @pytest.mark.parametrize("section", SECTIONS)
 def test_server_conforms(server: ServerProcess, section: str) -> None:
     for case in SECTIONS[section]:
@@ -143,7 +143,7 @@ def compressed(server: ServerProcess, **parameters: bool | int) -> Iterator[Clie
         yield client
 
 
-@pytest.mark.extended_except("websocket_echo")
+@pytest.mark.extended(keep=["websocket_echo"])
 def test_compressed_messages_are_served(compressing: ServerProcess) -> None:
     """Cases 12: sizes from nothing to nearly the limit."""
     with compressed(compressing) as client:
@@ -152,7 +152,7 @@ def test_compressed_messages_are_served(compressing: ServerProcess) -> None:
                 TALKS[compressing.name](client, (f"{number} the quick brown fox " * (size // 20 + 1))[:size])
 
 
-@pytest.mark.sample(2)
+@pytest.mark.further(keep=2)
 @pytest.mark.parametrize(
     "parameters",
     [
@@ -169,7 +169,7 @@ def test_parameters_of_compression_are_agreed_upon(compressing: ServerProcess, p
             TALKS[compressing.name](client, ("0123456789 the quick brown fox " * (size // 20 + 1))[:size])
 
 
-@pytest.mark.sample(11)
+@pytest.mark.further(keep=11)
 @pytest.mark.parametrize(
     ("bad", "close"),
     [

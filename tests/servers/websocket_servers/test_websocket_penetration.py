@@ -81,7 +81,7 @@ def counted(server: ServerProcess, reason: str) -> float:
     return metric(text, f'{server.name}_connections_closed_total{{reason="{reason}"}}')
 
 
-@pytest.mark.sample(7)
+@pytest.mark.further(keep=7)
 @pytest.mark.parametrize("what", VIOLATIONS)
 def test_wrong_frame_gets_its_code_one_line_and_one_count(server: ServerProcess, good: RawWebSocket, what: str) -> None:
     data, code = VIOLATIONS[what]
@@ -170,7 +170,7 @@ def test_half_frames_are_no_messages(server: ServerProcess, good: RawWebSocket) 
     wait_until(lambda: counted(server, "closed inside a message") >= 6, "the ends")
 
 
-@pytest.mark.sample(2)
+@pytest.mark.further(keep=2)
 def test_flood_of_pings_is_answered_and_nobody_else_waits_long(server: ServerProcess, good: RawWebSocket) -> None:
     with RawWebSocket(server.address, GOOD) as flooding:
         for start in range(0, 5_000, 500):
@@ -180,7 +180,7 @@ def test_flood_of_pings_is_answered_and_nobody_else_waits_long(server: ServerPro
             assert flooding.next_frame() == (PONG, b"%d" % number)
 
 
-@pytest.mark.extended_except("websocket_echo")
+@pytest.mark.extended(keep=["websocket_echo"])
 def test_flood_without_reading_is_bounded(server: ServerProcess, good: RawWebSocket) -> None:
     before = psutil.Process(server.pid).memory_info().rss
     with RawWebSocket(server.address, GOOD) as deaf:
@@ -193,7 +193,7 @@ def test_flood_without_reading_is_bounded(server: ServerProcess, good: RawWebSoc
         assert psutil.Process(server.pid).memory_info().rss - before < 24 * 2**20
 
 
-@pytest.mark.extended_except("websocket_echo")
+@pytest.mark.extended(keep=["websocket_echo"])
 def test_storm_of_closes_and_resets_leaves_nobody_behind(server: ServerProcess, good: RawWebSocket) -> None:
     clients = [RawWebSocket(server.address, GOOD) for _ in range(150)]
     for number, client in enumerate(clients):
@@ -226,7 +226,7 @@ def test_compression_bomb_gets_1009_and_little_memory(server: ServerProcess, goo
     assert psutil.Process(server.pid).memory_info().rss - before < 24 * 2**20
 
 
-@pytest.mark.sample(9)
+@pytest.mark.further(keep=9)
 @pytest.mark.parametrize("what", JSON_BOMBS)
 def test_json_bomb_is_an_error_and_no_exception(server: ServerProcess, good: RawWebSocket, what: str) -> None:
     with RawWebSocket(server.address, GOOD) as client:

@@ -133,7 +133,7 @@ def test_the_files_and_variables_are_those_of_locust():
         assert actions[f"--{name}"].env_var == f"LOCUST_{name.upper().replace('-', '_')}"
 
 
-@pytest.mark.extended_except("file")
+@pytest.mark.extended(keep=["file"])
 @pytest.mark.parametrize(
     "words",
     [["locustfile.py"], ["-f", "locustfile.py"], ["locustfile.py", "Buyer"], []],
@@ -174,7 +174,7 @@ def test_unset_values_keep_their_defaults(words, users, spawn_rate, monkeypatch)
     assert (load_of(request), [*request.launch.from_settings]) == ((None, users, spawn_rate, 2), ["run-time"])
 
 
-@pytest.mark.extended_except("ignored")
+@pytest.mark.extended(keep=["ignored"])
 @pytest.mark.parametrize(
     ("uses_options", "words", "run_time"),
     [(False, [], None), (False, ["-f"], None), (False, ["-t2s"], 2), (False, ["-t2s", "-f"], 2), (True, [], 7)],
@@ -188,7 +188,7 @@ def test_a_shape_gets_the_run_time_of_the_settings_only_if_it_uses_it(uses_optio
     assert ("run-time" in request.launch.from_settings) == uses_options
 
 
-@pytest.mark.extended_except("set")
+@pytest.mark.extended(keep=["set"])
 @pytest.mark.parametrize(
     ("variable", "words", "line"),
     [

@@ -62,7 +62,7 @@ TOP = {
     "evidence": {"recovery_within_s": 3},
 }
 #: Keys that a started run reads, and the file that does.
-READ_LATER = {"forward_ports": "running/private_network.py", "private_logs": "running/run.py"}
+READ_LATER = {"forward_ports": "supervisor/private_network.py", "private_logs": "supervisor/run.py"}
 OF_LOAD = {
     "locustfile": "store_kv",
     "users": 3,
@@ -266,7 +266,7 @@ def attributes_read_in(*files: Path) -> set[str]:
     return {node.attr for node in nodes if isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Load)}
 
 
-@pytest.mark.sample(3)
+@pytest.mark.further(keep=3)
 @pytest.mark.parametrize("key", keys_of(Plan))
 def test_a_top_level_key_matters(key):
     if key in READ_LATER:
@@ -276,11 +276,11 @@ def test_a_top_level_key_matters(key):
     assert_matters(base, base | {key: TOP[key]}, may_be_refused=key == "network")
 
 
-@pytest.mark.sample(4)
+@pytest.mark.further(keep=4)
 @pytest.mark.parametrize("key", keys_of(LoadTable))
 def test_a_key_of_the_load_matters(key):
     if key == "login_wait":  # read during the load
-        assert key in attributes_read_in(PACKAGE / "running/phases/watch.py")
+        assert key in attributes_read_in(PACKAGE / "supervisor/phases/watch.py")
         return
     without_rate = {name: value for name, value in LOAD.items() if name != "rate"}
     assert_matters({}, {"load": without_rate | {key: STAGES} if key == "stage" else LOAD | {key: OF_LOAD[key]}})
@@ -292,7 +292,7 @@ def test_a_key_of_a_stage_matters(key):
     assert_matters({"load": load | {"stage": STAGES}}, {"load": load | {"stage": [STAGES[0] | {key: 7}, STAGES[1]]}})
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("key", EvidenceBounds.__annotations__)
 def test_a_key_of_the_evidence_reaches_a_check(key):
     assert_matters({}, {"evidence": {key: 7}})
@@ -322,11 +322,11 @@ def test_every_key_of_a_target_matters(kind, tmp_path):
 @pytest.mark.parametrize("kind", ["compose", "kubernetes"])
 def test_every_key_of_a_container_target_is_read(kind):
     """Only in the source, because such a plan needs more to load; tests/systems shows the effects."""
-    read = attributes_read_in(PACKAGE / f"systems/{kind}/config.py", PACKAGE / "running/plan/graph.py")
+    read = attributes_read_in(PACKAGE / f"systems/{kind}/config.py", PACKAGE / "supervisor/plan/graph.py")
     assert set(keys_of(TABLES[kind])) <= read
 
 
-@pytest.mark.sample(4)
+@pytest.mark.further(keep=4)
 @pytest.mark.parametrize("key", keys_of(FaultTable))
 def test_a_key_of_a_fault_matters(key):
     fault: dict[str, Any] = {"kind": "kill", "target": "leader"}

@@ -171,7 +171,7 @@ def test_only_where_clocks_are_set_wrong_there_are_such() -> None:
         parse_plan(text.replace("KIND", "redis") + clock.replace("leader", "sentinel1"), "my.toml")
 
 
-@pytest.mark.sample(12)
+@pytest.mark.further(keep=12)
 @pytest.mark.parametrize("name", sorted(built_in_plans()))
 def test_each_built_in_plan_is_valid_and_has_a_title(name: str) -> None:
     short, plan, text = load_plan(name)

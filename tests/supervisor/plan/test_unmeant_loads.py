@@ -57,7 +57,7 @@ def test_a_load_needs_a_user_class(monkeypatch, script, is_refused):
     assert bool(unused_loads.why_load_is_unused([names[name] for name in "AB" if name in names])) == is_refused
 
 
-@pytest.mark.extended_except("invalid")
+@pytest.mark.extended(keep=["invalid"])
 @pytest.mark.parametrize(
     ("in_user", "arguments", "exit_code", "text"),
     [

@@ -88,7 +88,7 @@ OVERSIZED = {
 }
 
 
-@pytest.mark.sample(3)
+@pytest.mark.further(keep=3)
 @pytest.mark.parametrize("name", OVERSIZED)
 def test_an_oversized_plan_is_refused_quickly_in_one_line(name, tmp_path):
     path = tmp_path / "plan.toml"

@@ -33,7 +33,7 @@ def test_a_fault_can_be_appended_to_a_written_plan():
     assert appended == values | {"fault": [{"kind": "kill"}, {"kind": "pause"}]}
 
 
-@pytest.mark.sample(4)
+@pytest.mark.further(keep=4)
 @pytest.mark.parametrize("name", plan_files())
 def test_a_variant_of_each_built_in_plan_keeps_its_targets_and_load(name):
     base = BasePlan.open(name, Overrides())

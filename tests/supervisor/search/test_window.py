@@ -35,7 +35,7 @@ def broken(window, rate, goal=GENEROUS):
     return [breach.limit for breach in window.breaches(goal, rate)]
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize(("rate", "limits"), [(990, []), (1020, [BACKLOG]), (1500, [BACKLOG, SHORTFALL])])
 def test_a_backlog_fails_a_step_that_a_generous_threshold_would_pass(rate, limits):
     window = window_of(queue(rate, 1000))
@@ -47,7 +47,7 @@ def test_the_backlog_of_one_rare_request_is_seen():
     assert broken(window_of([*queue(1000, 5000), *queue(30, 28, "POST /report")]), 1030) == [BACKLOG]
 
 
-@pytest.mark.sample(7)
+@pytest.mark.further(keep=7)
 @pytest.mark.parametrize("seed", range(20))
 def test_slow_and_varied_replies_are_no_backlog(seed):
     rng = random.Random(seed)

@@ -27,7 +27,6 @@ OTHER_JOBS = {
     "containers": ".ci/containers",
     "kubernetes": ".ci/kubernetes",
     "stores": ".ci/with-stores .venv/bin/python -m pytest",
-    "soak": ".ci/with-stores .venv/bin/python -m pytest",
 }
 
 

@@ -2,7 +2,6 @@
 
 import json
 import sys
-from pathlib import Path
 from typing import Any, NamedTuple
 
 from tests.support.processes import ROOT
@@ -102,7 +101,9 @@ class ClusterRun(RealRun):
         shared = {
             "image": images.python(),
             "working_dir": "/app",
-            "volumes": [f"{Path(__file__).parents[1]}:/app/tests/support/truth:ro"],
+            "volumes": [
+                f"{ROOT}/{folder}:/app/{folder}:ro" for folder in ("tests/support/truth", "tests/systems/clusters")
+            ],
             "healthcheck": {"test": f"netstat -ltn | grep -q :{CONTAINER_PORT}", "interval": "1s", "retries": 60},
         }
         services = {

@@ -1,15 +1,13 @@
 """The nodes as Deployments behind Services, and their logs as kubectl reads them."""
 
-from pathlib import Path
-
+from tests.support.processes import ROOT
 from tests.systems.kubernetes import images
 from tests.systems.kubernetes.cluster import apply, kubectl, objects
 
 
 def deploy(namespace: str, commands: dict[str, list[str]], port: int) -> None:
-    folder = Path(__file__).parents[1]
-    files = ("server.py", "store.py", "clusters/node.py")
-    code = images.copy_layer({f"/app/tests/support/truth/{file}": folder / file for file in files})
+    files = ("tests/support/truth/server.py", "tests/support/truth/store.py", "tests/systems/clusters/node.py")
+    code = images.copy_layer({f"/app/{file}": ROOT / file for file in files})
     image = images.make_image("local/ground-truth:1", [images.python_layer(), code], WorkingDir="/app")
     ports = [{"name": protocol.lower(), "protocol": protocol, "port": port} for protocol in ("TCP", "UDP")]
     services, deployments = [], []

@@ -43,7 +43,7 @@ class ParentRun(RealRun):
         return code, self.read_json("verdict.json"), " ".join((self.folder / "truth").read_text().split())
 
 
-def case(behaviour, truth, *found, fault="", is_open=False, mark=pytest.mark.soak):
+def case(behaviour, truth, *found, fault="", is_open=False, mark=pytest.mark.extended):
     """`is_open`: whether the run says that it cannot tell why a child ended."""
     name = "-".join([*behaviour.split(), *fault.split('"')[1:2]])
     return pytest.param(behaviour, fault, (truth, set(found), is_open), id=name, marks=mark)

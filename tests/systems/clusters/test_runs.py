@@ -22,7 +22,7 @@ def mark_of(case: Case) -> pytest.MarkDecorator:
         return pytest.mark.containers
     if case.target == KUBERNETES:
         return pytest.mark.kubernetes
-    return pytest.mark.further if case.fault == "partition" else pytest.mark.soak
+    return pytest.mark.further if case.fault == "partition" else pytest.mark.extended
 
 
 @pytest.mark.parametrize("case", [pytest.param(case, id="-".join(case), marks=mark_of(case)) for case in CASES])

@@ -127,9 +127,8 @@ class WorkerRun(RealRun):
 
 
 def param(case):
-    mark = pytest.mark.extended if case in COMMANDS[:2] else pytest.mark.soak
     name = f"{case.behaviour}-{case.verdict}-{case.interval_s}"
-    return pytest.param(case, id=name, marks=pytest.mark.containers if case.interval_s else mark)
+    return pytest.param(case, id=name, marks=pytest.mark.containers if case.interval_s else pytest.mark.extended)
 
 
 @pytest.mark.parametrize("case", [param(case) for case in COMMANDS + CONTAINERS])

@@ -77,7 +77,7 @@ def test_folders_documents_anchors_and_lists_are_read(tmp_path: Path) -> None:
     assert objects["ConfigMap/c"]["data"] == {"day": "2020-01-01", "80": "x"}
 
 
-@pytest.mark.sample(2)
+@pytest.mark.further(keep=2)
 @pytest.mark.parametrize(
     "body",
     [
@@ -211,7 +211,7 @@ def test_nothing_claims_an_address_or_a_host_of_the_real_stack(tmp_path: Path) -
     assert objects["Ingress/used"]["spec"]["tls"][0]["hosts"] == hosts
 
 
-@pytest.mark.sample(2)
+@pytest.mark.further(keep=2)
 @pytest.mark.parametrize("host", ["http://{web:81}", "http://{db:80}", "http://{wbe:80}", "http://{lost:80}"])
 def test_a_reference_must_name_a_port_of_a_service_with_a_workload(host: str, tmp_path: Path) -> None:
     with pytest.raises(PlanError):
@@ -277,7 +277,7 @@ URL = "http://web.$(NS).svc.cluster.local"
 SOURCES = [settings_of(NS="prod", HOST="web.shop.svc"), named("Secret", "login", stringData={"NS": "hidden"})]
 
 
-@pytest.mark.sample(3)
+@pytest.mark.further(keep=3)
 @pytest.mark.parametrize("home", ["", "shop"])
 @pytest.mark.parametrize(
     ("container", "is_refused"),

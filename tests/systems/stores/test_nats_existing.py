@@ -206,7 +206,7 @@ def test_tls_never_falls_back_to_plain_text(address: str) -> None:
         pass
 
 
-@pytest.mark.soak
+@pytest.mark.stores
 def test_a_whole_run_over_tls(certificates: Certificates, tmp_path: Path) -> None:
     with _server(tmp_path, _tls(certificates)) as port:
         url = f"tls://{LOOPBACK}:{port}?{certificates.query}"

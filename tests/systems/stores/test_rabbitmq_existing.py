@@ -166,14 +166,14 @@ def test_tls_verifies_both_sides(server: Server) -> None:
             assert store.receive("secure") == "x"
 
 
-@pytest.mark.soak
+@pytest.mark.stores
 def test_a_whole_run_over_tls(server: Server, tmp_path: Path) -> None:
     before = _queues(server)
     run_load(f"amqps://{server.secure}/%2F?heartbeat=30&{server.certificates.query}", tmp_path)
     assert _queues(server) == before
 
 
-@pytest.mark.soak
+@pytest.mark.stores
 def test_replication_is_intact(tmp_path: Path) -> None:
     """A quorum queue on two servers confirms a message only when both have it."""
     require_rabbitmq()

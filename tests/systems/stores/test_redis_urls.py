@@ -112,7 +112,7 @@ def contents(server: Any) -> dict[str, str]:
     return {key: server.get(key) for key in server.scan_iter()}
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize(
     ("rights", "query"),
     [

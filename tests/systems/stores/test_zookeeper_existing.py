@@ -160,7 +160,7 @@ def test_tls_verifies_both_sides(server: Server) -> None:
         assert server.owner.get_acls(f"/certified/swarmproof-{MARK}/k")[0] == acl
 
 
-@pytest.mark.soak
+@pytest.mark.stores
 def test_a_whole_run_over_tls(server: Server, tmp_path: Path) -> None:
     server.owner.create("/run", acl=APP_ONLY)
     before = _tree(server.owner)

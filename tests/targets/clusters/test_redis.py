@@ -97,7 +97,7 @@ def _ask(port: int, sentinels: str = "") -> RedisStore:
 # -- mistakes ------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize(
     ("settings", "words"),
     [

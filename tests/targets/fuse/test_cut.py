@@ -88,7 +88,7 @@ def test_a_torn_cut_leaves_whole_pages_and_the_same_ones_for_the_same_seed(disk:
     assert left[0] == left[1] != left[2]
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize(("names", "left"), [("journal", b"new"), ("strict", b"old")])
 def test_a_file_that_replaces_another_is_written_out_as_ext4_does(
     new_disk: Callable[..., Disk], names: str, left: bytes

@@ -24,7 +24,7 @@ for number in itertools.count(1):
 """
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize(
     ("journal", "synchronous", "keeps"),
     [("WAL", "FULL", True), ("DELETE", "EXTRA", True), ("WAL", "NORMAL", False)],

@@ -55,7 +55,7 @@ LEFT = {
 }
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("change", LEFT)
 def test_our_disk_keeps_only_what_was_synced(disk: Disk, change: Callable[[Path], None]) -> None:
     path = disk.mount_point / "file"
@@ -65,7 +65,7 @@ def test_our_disk_keeps_only_what_was_synced(disk: Disk, change: Callable[[Path]
     assert path.read_bytes() == LEFT[change]
 
 
-@pytest.mark.soak  # a sync() by any other program on the machine changes the result
+@pytest.mark.stores  # a sync() by any other program on the machine changes the result
 @pytest.mark.parametrize("change", LEFT)
 def test_ext4_keeps_the_same(tmp_path: Path, change: Callable[[Path], None]) -> None:
     image, copy, folder = tmp_path / "image", tmp_path / "copy", tmp_path / "mounted"

@@ -66,8 +66,8 @@ def listens_and_handles_sigterm(process: Process, port: int) -> bool:
     return port in ports and bool(handled & 1 << (signal.SIGTERM - 1))
 
 
-@pytest.mark.sample(1)
-@pytest.mark.extended_except("envelope-pipe", "envelope-closed", "raft-full", "protocol-pipe")
+@pytest.mark.further(keep=1)
+@pytest.mark.extended(keep=["envelope-pipe", "envelope-closed", "raft-full", "protocol-pipe"])
 @pytest.mark.parametrize("loss", LOSSES)
 @pytest.mark.parametrize("name", SERVERS)
 def test_a_server_listens_and_ends_with_0(name: str, loss: str, tmp_path: Path) -> None:

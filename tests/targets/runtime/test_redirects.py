@@ -68,7 +68,7 @@ def test_this_machine_can_redirect():
     assert why_unavailable() is None
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("host", ["localhost", "127.0.0.2", "0.0.0.0", "::1", "::ffff:127.0.0.1", *OWN_ADDRESSES[:3]])
 def test_every_address_of_the_machine_leads_to_the_run(ports, host):
     made = ports()

@@ -126,7 +126,7 @@ BAD_IF_UNARY = {
 }
 
 
-@pytest.mark.sample(9)
+@pytest.mark.further(keep=9)
 @pytest.mark.parametrize(
     ("case", "way"),
     [(case, way) for case in BAD | BAD_IF_UNARY for way in ("unary", "read", "unread")[: 3 if case in BAD else 1]],
@@ -213,7 +213,7 @@ def outcome_of(monkeypatch):
     return outcome_of
 
 
-@pytest.mark.sample(4)
+@pytest.mark.further(keep=4)
 @pytest.mark.parametrize("in_background", [False, True])
 @pytest.mark.parametrize("case", BLOCKS)
 def test_only_what_is_certain_decides_a_write(sample, outcome_of, case, in_background):

@@ -96,7 +96,7 @@ def run(stubs, tmp_path):
 
 @pytest.mark.further
 @pytest.mark.slow
-@pytest.mark.extended_except("healthy")
+@pytest.mark.extended(keep=["healthy"])
 @pytest.mark.parametrize(
     ("faults", "load"),
     [

@@ -98,7 +98,7 @@ CASES = [
 ]
 
 
-@pytest.mark.sample(2)
+@pytest.mark.further(keep=2)
 @pytest.mark.parametrize("kind", KINDS)
 def test_only_loopback_is_exempt_by_default(kind, server, files):
     for host, insecure, ca, is_sent in CASES:
@@ -109,7 +109,7 @@ def test_only_loopback_is_exempt_by_default(kind, server, files):
         assert ("--tls-ca" in error and "insecure = True" in error) is not is_sent
 
 
-@pytest.mark.sample(2)
+@pytest.mark.further(keep=2)
 @pytest.mark.parametrize("kind", KINDS)
 def test_each_host_is_decided_for_itself(kind, server):
     here, there = server.at("127.0.0.1"), server.at("shop.test")

@@ -167,7 +167,7 @@ def factory_forms(certificate: tuple[str, str]) -> dict[str, dict[str, Any]]:
     return found | {"instance": {"ssl_context_factory": lambda _: 1 / 0, "__init__": set_on_instance}}
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("form", factory_forms(("", "")))
 def test_each_form_of_context_factory_works_as_in_locust(form: str, https: Any, certificate: tuple[str, str]) -> None:
     https.socket.context.verify_mode = ssl.CERT_REQUIRED

@@ -65,7 +65,7 @@ def test_a_body_that_ends_in_the_middle_of_its_data_is_a_failure(encoding: str) 
     ask(encoding, half, stream=True, read=read)
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("encoding", ["gzip", "br", "zstd", "gzip, zstd"])
 def test_a_few_bytes_that_mean_many_do_not_fill_the_memory(encoding: str) -> None:
     packed = PACK[encoding](bytes(BOMB_BYTES))

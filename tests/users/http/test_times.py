@@ -117,7 +117,7 @@ def visiting(
             server.shutdown()
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @both_protocols
 def test_each_pause_shows_in_its_own_time(context: ssl.SSLContext, taken: Any, http2: bool) -> None:
     slow = ["hint", "pause", "head", "pause", "pause", "body"]

@@ -60,7 +60,7 @@ def test_a_failing_on_connect_fails_the_request_without_a_storm(server, on_conne
     assert not violations()
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 def test_a_hanging_on_connect_ends_with_its_connection(server):
     hanging = type("Hanging", (Guest,), {"on_connect": lambda user: gevent.sleep(600)})
     with in_process(hanging, server.url, timeout=0.1, connect_deadline=0.5) as (user, _):

@@ -91,7 +91,7 @@ def test_altered_fields_are_counted_without_failing(engine, change, field):
     assert ("--exact-echo" in lines[-2]) == bool(change)
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("engine", [False, True])
 def test_narrow_ids_wrap_around_a_slow_request_and_wrong_replies_are_found(engine):
     def changes(requests):

@@ -21,7 +21,7 @@ REF = "r0123456789"
 STATUSES = Statuses((), (), False, acknowledged_codes={"exists"}, refused_codes={"409"})
 
 
-@pytest.mark.sample(8)
+@pytest.mark.further(keep=8)
 @pytest.mark.parametrize(
     ("write", "expected"),
     [

@@ -115,7 +115,7 @@ def test_a_login_and_a_ledger_are_a_complete_test_under_a_kill(tmp_path):
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("graphql-ws-options3", "msgpack-rpc-lite-options1", "socket.io-options2")
+@pytest.mark.extended(keep=["graphql-ws-options3", "msgpack-rpc-lite-options1", "socket.io-options2"])
 @pytest.mark.parametrize(
     ("library", "options"),
     [
@@ -140,11 +140,13 @@ def test_plain_locust_counts_what_a_healthy_server_counts(library, options, tmp_
 
 
 @pytest.mark.further
-@pytest.mark.extended_except(
-    "graphql-ws-repeats-overrides7",
-    "msgpack-rpc-lite-loses-overrides5",
-    "rpc-websockets-repeats-overrides4",
-    "socket.io-misses-overrides6",
+@pytest.mark.extended(
+    keep=[
+        "graphql-ws-repeats-overrides7",
+        "msgpack-rpc-lite-loses-overrides5",
+        "rpc-websockets-repeats-overrides4",
+        "socket.io-misses-overrides6",
+    ]
 )
 @pytest.mark.parametrize(
     ("library", "bug", "overrides"),

@@ -49,7 +49,7 @@ class Reader(GraphQLWebSocketUser):
 """
 
 
-@pytest.mark.extended_except("0")
+@pytest.mark.extended(keep=["0"])
 @pytest.mark.parametrize("workers", [0, 2])
 def test_a_refusal_that_quotes_the_login_is_redacted(tmp_path, workers):
     (tmp_path / "server.py").write_text(SERVER)

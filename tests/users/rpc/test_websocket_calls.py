@@ -147,7 +147,7 @@ def test_a_server_without_methods_does_not_pass_error_test():
         assert user.client.get_time() is user.client.error_test() is None
 
 
-@pytest.mark.sample(2)
+@pytest.mark.further(keep=2)
 @pytest.mark.parametrize("engine", [False, True])
 @pytest.mark.parametrize(
     ("chosen", "spoken", "reply"),

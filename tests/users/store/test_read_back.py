@@ -119,7 +119,7 @@ def shown(run: RunDirectory, node: int = 1) -> list[Any]:
     return sorted((value for value in found if value is not None), key=repr)
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("kind", WRITES)
 def test_writes_that_appear_after_a_silence_are_read(kind: str, run: RunDirectory) -> None:
     node = Delayed()
@@ -131,7 +131,7 @@ def test_writes_that_appear_after_a_silence_are_read(kind: str, run: RunDirector
     assert shown(run) == WRITES[kind][1]
 
 
-@pytest.mark.sample(2)
+@pytest.mark.further(keep=2)
 @pytest.mark.parametrize("kind", WRITES)
 def test_a_loss_followed_by_visible_writes_is_not_waited_for(kind: str, run: RunDirectory) -> None:
     with serving(Node(loses=2)) as host:

@@ -72,7 +72,7 @@ class Forked(Node):
         return answer
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize(("forks", "verdict"), [(False, VALID), (True, INVALID)])
 def test_two_orders_of_the_same_writes_are_a_fork(forks: bool, verdict: str, run: RunDirectory) -> None:
     first = Node()

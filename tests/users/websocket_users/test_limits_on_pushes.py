@@ -100,7 +100,7 @@ class Feed:
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("healthy", "ceased")
+@pytest.mark.extended(keep=["healthy", "ceased"])
 @pytest.mark.parametrize(
     ("ceases", "how"),
     [

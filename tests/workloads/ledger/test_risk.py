@@ -136,7 +136,7 @@ def test_a_new_plan_kills_after_the_last_class_has_started(tmp_path, *, start, h
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("healthy")
+@pytest.mark.extended(keep=["healthy"])
 @pytest.mark.parametrize("habit", ["healthy", "forgetful"])
 def test_a_fault_waits_for_a_late_writer(run, habit):
     tables = plan(run.folder, script(LATE_WRITER.format(length=32, start=13)), habit, faults=[KILL])

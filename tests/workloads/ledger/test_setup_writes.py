@@ -98,7 +98,7 @@ def assert_counts_all(result, books):
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("http-0-healthy", "rpc-2-forgetful")
+@pytest.mark.extended(keep=["http-0-healthy", "rpc-2-forgetful"])
 @pytest.mark.parametrize("habit", ["healthy", "forgetful"])
 @pytest.mark.parametrize(("protocol", "workers"), [("http", 0), ("rpc", 2)])
 def test_writes_and_edits_of_setups_are_checked(run, protocol, workers, habit):

@@ -63,7 +63,7 @@ def outcome(result):
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("read")
+@pytest.mark.extended(keep=["read"])
 @pytest.mark.parametrize(
     "options",
     [{}, {"reader": "lookup", "within": 15, "rate": None}, {"reader": "listen", "workers": 2}],
@@ -78,7 +78,7 @@ def test_a_backlog_that_stays_is_no_recovery_and_no_loss(tmp_path, options):
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("read")
+@pytest.mark.extended(keep=["read"])
 @pytest.mark.parametrize(
     "options",
     [{"speed": 4}, {"speed": 2, "reader": "lookup", "workers": 2}, {"speed": 1.25, "reader": "listen", "within": 15}],

@@ -64,7 +64,7 @@ def test_fault_waits_for_the_proof_and_ctrl_c_still_reads(tmp_path: Path, worker
     assert {one.key for one in proofs if one.call_ns < fault.effect_ns} == {"orders", "lossy", "slow"}
 
 
-@pytest.mark.extended_except("swarmproof")
+@pytest.mark.extended(keep=["swarmproof"])
 @pytest.mark.parametrize("program", ["swarmproof", "locust"])
 def test_invariants_without_a_ledger(tmp_path: Path, host: str, program: str) -> None:
     with started(tmp_path, program, USERS, "--host", host, env={"ONLY_INVARIANTS": "1"}) as live:

@@ -100,7 +100,7 @@ def test_an_id_that_leads_to_the_object_under_one_parent_only_fails_under_anothe
     assert [prove(host, f"nested-twin/{parent}/items")[0].failure_status for parent in ("first", "second")] == [0, 404]
 
 
-@pytest.mark.sample(2)
+@pytest.mark.further(keep=2)
 @pytest.mark.parametrize(("name", "status"), [("login", 401), ("async", 202), ("noid", 201), ("busy", 429)])
 def test_a_failed_proof_has_the_reply(host, name, status):
     proof, _ = prove(host, name)

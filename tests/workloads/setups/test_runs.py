@@ -91,7 +91,7 @@ def test_a_plan_with_workers_and_a_fault(run, server):
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("run-0")
+@pytest.mark.extended(keep=["run-0"])
 @pytest.mark.parametrize(("command", "workers"), [("run", 0), ("run", 1), ("locust", 0), ("locust", 1), ("try", 0)])
 def test_a_failure_is_shown_and_starts_no_load(run, server, command, workers):
     write(run, "", "fail-enrol")

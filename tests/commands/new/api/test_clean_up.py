@@ -60,7 +60,7 @@ def warned(output):
     return set(re.findall(rf"(?m)(?:^|behind: ){PREFIX}(\S+): ", Path(file[0]).read_text() if file else warning))
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("how", ["ignored", "erased"])
 def test_a_field_whose_accepted_edit_is_lost_stays_in_the_load(app, tmp_path, how) -> None:
     lose_edits(app, how)

@@ -315,7 +315,7 @@ def test_a_file_with_the_prefix_in_the_host(app, tmp_path, servers, path) -> Non
     assert f'MixedLoad("{PREFIX}"' in (tmp_path / "locustfile.py").read_text()
 
 
-@pytest.mark.sample(4)
+@pytest.mark.further(keep=4)
 @pytest.mark.parametrize(
     ("source", "given", "said"),
     [

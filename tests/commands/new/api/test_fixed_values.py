@@ -66,7 +66,7 @@ def test_nothing_is_sent_if_the_collection_may_hide_such_an_object(app, tmp_path
     assert app.writes == []
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("document", [[], [DE], {"results": [DE], "count": 1, "next": None}, [EN, EN | {"id": 9}]])
 def test_a_value_that_no_object_has_or_that_several_have_is_sent(app, tmp_path, document) -> None:
     describe(app, ENUM)

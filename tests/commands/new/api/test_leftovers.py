@@ -116,7 +116,7 @@ def test_a_correct_application_keeps_nothing(tmp_path, capsys, created, has_list
     assert declared(tmp_path).keys() == REFERENCES.keys()
 
 
-@pytest.mark.sample(2)
+@pytest.mark.further(keep=2)
 @pytest.mark.parametrize("how", FAILING_DELETES)
 def test_one_object_outlasts_its_delete_and_keeps_what_it_refers_to(tmp_path, capsys, how) -> None:
     output = tried(app := Store({"windows": how}), tmp_path, capsys)
@@ -124,7 +124,7 @@ def test_one_object_outlasts_its_delete_and_keeps_what_it_refers_to(tmp_path, ca
     assert declared(tmp_path).keys() == REFERENCES.keys() - {"windows"}
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize(
     ("deletes", "include", "left", "proved"),
     [
@@ -146,7 +146,7 @@ def test_parents_and_prerequisites_remain_once(tmp_path, capsys, *, deletes, inc
     )
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize(("marks", "left"), [({}, ""), ({"marks": "refused"}, "marks teams")])
 def test_children_without_delete_go_with_their_parent(tmp_path, capsys, marks, left) -> None:
     output = tried(app := Store({"notes": "none", **marks}, cascades=True), tmp_path, capsys)
@@ -160,7 +160,7 @@ def test_a_child_that_outlasts_its_parent_gets_no_sibling(tmp_path, capsys) -> N
     assert (app.left(), listed_at_end(output)) == ({"notes": 1}, list(app.objects))
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("deletes", [{"windows": "refused"}, {}], ids=["refused", "deleted"])
 @pytest.mark.parametrize("status", [500, 422])
 def test_a_refused_body_that_was_stored_is_deleted_before_the_next(tmp_path, capsys, status, deletes) -> None:
@@ -175,7 +175,7 @@ def test_a_refused_body_that_was_stored_is_deleted_before_the_next(tmp_path, cap
     assert ("windows" in declared(tmp_path)) == (not deletes)
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("status", [500, 201])
 def test_an_object_that_cannot_be_found_gets_no_sibling_and_keeps_its_references(tmp_path, capsys, status) -> None:
     app = Store(has_lists=False)
@@ -187,7 +187,7 @@ def test_an_object_that_cannot_be_found_gets_no_sibling_and_keeps_its_references
     assert app.objects["/windows/1"]["title"] in output.splitlines()[-2]
 
 
-@pytest.mark.extended_except("1")
+@pytest.mark.extended(keep=["1"])
 @pytest.mark.parametrize("successes", range(1, 7))
 def test_creating_ends_when_deletions_stop_working(tmp_path, capsys, successes) -> None:
     def refuse_later(method, path, _):
@@ -204,7 +204,7 @@ def test_creating_ends_when_deletions_stop_working(tmp_path, capsys, successes) 
     assert app.left()["windows"] <= (1 if successes == 1 else 2)
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("members", [("closed", "final"), ("body", "remark")], ids=["flags", "texts"])
 @pytest.mark.parametrize(
     ("methods", "status"),

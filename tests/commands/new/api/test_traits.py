@@ -90,7 +90,7 @@ def test_the_generated_plan_passes_with_its_races(tmp_path):
     assert (done.returncode, app.alive()) == (0, []), done.stdout + done.stderr
 
 
-@pytest.mark.sample(2)
+@pytest.mark.further(keep=2)
 @pytest.mark.parametrize("form", list(FORMS)[::-1])
 def test_a_text_that_only_a_slug_and_a_history_show_is_not_proved(tmp_path, form):
     with serving(Collections({"posts": Traits(form, has_copies=True, defect="frozen")})) as app:

@@ -131,7 +131,7 @@ def test_a_selector_aborts_the_run(tmp_path, limit, workers):
     assert [row["holds"] for row in results_of(result).values()] == [False, True]
 
 
-@pytest.mark.extended_except("typo")
+@pytest.mark.extended(keep=["typo"])
 @pytest.mark.parametrize(
     ("command", "arguments"),
     [

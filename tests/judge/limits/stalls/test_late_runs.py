@@ -87,7 +87,7 @@ def run(folder, client, limits, delay_s=lambda _: 0, requests=300, **load):
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("own-rate")
+@pytest.mark.extended(keep=["own-rate"])
 @pytest.mark.parametrize(
     ("client", "load"),
     [
@@ -115,7 +115,7 @@ def test_a_reply_that_a_stock_client_reads_late_is_not_slow(tmp_path, client):
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("stall-own")
+@pytest.mark.extended(keep=["stall-own"])
 @pytest.mark.parametrize("client", [OWN, STOCK_FAST], ids=["own", "stock"])
 @pytest.mark.parametrize("trouble", ["stall", "overload"])
 def test_the_wait_for_a_free_user_still_misses_a_limit(tmp_path, client, trouble):

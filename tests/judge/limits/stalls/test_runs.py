@@ -99,7 +99,7 @@ def held(verdict):
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("healthy-0", "lossy-0")
+@pytest.mark.extended(keep=["healthy-0", "lossy-0"])
 @pytest.mark.parametrize("seed", range(4))
 @pytest.mark.parametrize("mode", ["healthy", "lossy", "slow"])
 def test_pauses_change_no_verdict(tmp_path, mode, seed):

@@ -26,7 +26,9 @@ RULES = re.compile(
 OTHERS = re.compile(r"/(charts\.py|history\.py|task_)")
 #: The tests in these places are used, and all others that import the rules or the simulator.
 TESTS = re.compile(r"tests/(judge/(outages|checks)|records/service|report/(topics|test_result|test_wording))")
-IMPORTS = re.compile(r"judge\.(outages|data\.backlogs)|records\.service|checks\.availability|ground_truth\.simulator")
+IMPORTS = re.compile(
+    r"judge\.(outages|data\.backlogs)|records\.service|load\.tracking|checks\.availability|outages\.simulator"
+)
 #: Their cases are many and slow. The search finds the few that matter.
 SWEEPS = re.compile(r"shapes/|simulator/test_properties|planted/|tests/documents/")
 PYTEST = "-qq --assert=plain --capture=sys -p no:cacheprovider --job main --job further --job truth --timeout=60"

@@ -176,7 +176,7 @@ def test_the_load_waits_for_unserved_users_that_still_try(harm, until_s, tolerat
     assert wait_for_users(Crowd(shopper(harm, until_s=until_s), users=5, end_s=30), tolerate) is what
 
 
-@pytest.mark.truth
+@pytest.mark.further
 @pytest.mark.parametrize(("tolerate", "is_awaited"), [([], True), (["unrecovered"], False)])
 def test_the_load_waits_for_a_rare_push_that_must_come_again(tolerate, is_awaited):
     assert (wait_for_users(ticks_and_alerts(alerts_until_s=30, victims=1), tolerate) is Wait.PUSH) == is_awaited

@@ -73,7 +73,7 @@ def scenario_of(case: Case, schedule: Schedule, seed: int) -> Scenario:
 
 
 @pytest.mark.parametrize(
-    "case", [case if case in SAMPLE else pytest.param(case, marks=pytest.mark.truth) for case in cross()], ids=str
+    "case", [case if case in SAMPLE else pytest.param(case, marks=pytest.mark.further) for case in cross()], ids=str
 )
 def test_the_answer_agrees_with_the_servers_log(case: Case) -> None:
     rng, (at_s, run_s) = Random(str(case)), (5, 25) if case.pace.is_dense else (15, 60)

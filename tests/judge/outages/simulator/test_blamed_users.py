@@ -11,7 +11,7 @@ from tests.judge.outages.simulator.properties import violations
 from tests.judge.outages.simulator.scenario import READ, WRITE, Effect, Fault, Harm, Load, Scenario, Server
 from tests.judge.outages.users import rows
 
-pytestmark = pytest.mark.truth
+pytestmark = pytest.mark.further
 
 
 @pytest.mark.parametrize(

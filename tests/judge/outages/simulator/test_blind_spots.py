@@ -6,7 +6,7 @@ from tests.judge.outages.simulator.play import play
 from tests.judge.outages.simulator.properties import LOWER_BOUND, evident_violations, violations
 from tests.judge.outages.simulator.scenario import Effect, Fault, Harm, Load, Scenario, Server
 
-pytestmark = pytest.mark.truth
+pytestmark = pytest.mark.further
 
 KILL = Scenario((Load(rate="5"),), faults=(Fault(12, 15),), harms=(Harm(Effect.REFUSE, 12, 15),), run_time_s=40)
 FLAKY, UNPLANNED = KILL._replace(server=Server(flaky=0.2)), KILL._replace(faults=())

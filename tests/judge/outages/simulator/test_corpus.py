@@ -10,7 +10,7 @@ from tests.judge.outages.simulator.scenario import from_plain, to_plain
 CASES = {case.id: case for path in corpus.files() for case in corpus.read(path)}
 
 
-@pytest.mark.truth
+@pytest.mark.further
 @pytest.mark.parametrize("name", CASES)
 def test_a_pinned_scenario_keeps_its_result(name: str) -> None:
     run = play(from_plain(CASES[name].scenario))

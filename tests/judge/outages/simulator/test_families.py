@@ -56,7 +56,7 @@ def test_a_family_has_its_own_seeds_and_its_scenarios_can_be_stored(family):
             assert from_plain(json.loads(json.dumps(to_plain(scenario), allow_nan=False))) == scenario
 
 
-@pytest.mark.truth
+@pytest.mark.further
 @pytest.mark.parametrize("family", FAMILIES)
 @pytest.mark.parametrize("place", range(3))
 def test_the_truth_tells_the_twins_apart(family, place):

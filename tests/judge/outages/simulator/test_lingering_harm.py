@@ -10,7 +10,7 @@ from tests.judge.outages.simulator.play import play
 from tests.judge.outages.simulator.scenario import Effect, Fault, Harm, Load, Scenario, Server
 from tests.judge.outages.simulator.world import checked
 
-pytestmark = pytest.mark.truth
+pytestmark = pytest.mark.further
 
 
 def failing_at(times_s, *, per_s=1, end_s=90):

@@ -29,7 +29,7 @@ ALLOWED_SHARES = {
 }
 
 
-@pytest.mark.truth
+@pytest.mark.further
 @pytest.mark.parametrize("load", LOADS)
 @pytest.mark.parametrize("aftermath", AFTERMATHS)
 @pytest.mark.parametrize(("end_s", "health"), [(20, Health.HEALTHY), (math.inf, Health.BROKEN)])
@@ -48,7 +48,7 @@ def test_generated_scenarios_rarely_violate_a_property():
     assert all(count / len(seeds) <= ALLOWED_SHARES[find][name] for (find, name), count in counts.items()), counts
 
 
-@pytest.mark.truth
+@pytest.mark.further
 @pytest.mark.parametrize(("retries", "health"), [(0, Health.HEALTHY), (3, Health.BROKEN)])
 def test_retries_keep_a_queue_full(retries, health):
     load, pause = Load(40, rate="4", timeout_s=1, retries=retries), Harm(Effect.HOLD, 12, 17)
@@ -70,7 +70,7 @@ def test_a_stored_scenario_is_the_same():
         assert from_plain(json.loads(json.dumps(to_plain(scenario), allow_nan=False))) == scenario
 
 
-@pytest.mark.truth
+@pytest.mark.further
 def test_ordinary_failures_that_a_short_baseline_lacks_miss_no_limit():
     load = Load(think_s=(0.25, 0.75), names=("POST /orders",), ramp_s=5, timeout_s=3)
     pause = (Fault(6, 12, "pause"),), (Harm(Effect.HOLD, 6, 12),)

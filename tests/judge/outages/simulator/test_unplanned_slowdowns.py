@@ -11,7 +11,7 @@ from tests.judge.outages.simulator.play import play
 from tests.judge.outages.simulator.properties import limit_violations
 from tests.judge.outages.simulator.scenario import Effect, Fault, Harm, Load, Scenario, Server
 
-pytestmark = pytest.mark.truth
+pytestmark = pytest.mark.further
 
 OUTAGE = Harm(Effect.REFUSE, 15, 18)
 BLIP = Scenario((Load(10),), Server(0.04), harms=(OUTAGE,), limits=("recovery<15s",), run_time_s=50)

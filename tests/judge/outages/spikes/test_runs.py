@@ -74,7 +74,7 @@ def logged_factor(run, begin_s, end_s):
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("users")
+@pytest.mark.extended(keep=["users"])
 @pytest.mark.parametrize("load", LOADS)
 def test_the_server_gets_the_multiplied_load_and_then_the_usual_one(run, load):
     ending, options = LOADS[load]

@@ -316,7 +316,7 @@ def test_an_endless_body_without_stream_is_named(tmp_path: Path, client: str) ->
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("Ours-cut")
+@pytest.mark.extended(keep=["Ours-cut"])
 @with_clients_in_turn("then", [("cut",), ("refuse",)])
 def test_a_failed_stream_is_no_exception_of_the_script(tmp_path: Path, client: str, then: str) -> None:
     query, thresholds = f"events=2&gap=0.02&then={then}&every=4", {"fail_ratio": "< 40%", "fail_ratio{/chat}": "< 9%"}

@@ -16,7 +16,7 @@ from tests.judge.outages.simulator.scenario import (
     Server,
 )
 
-pytestmark = pytest.mark.truth
+pytestmark = pytest.mark.further
 
 STALL, HANG = Harm(Effect.HOLD, 4, 10), Harm(Effect.HOLD, 25.6)
 BROWSING = Scenario((Load(8),), run_time_s=30)

@@ -87,7 +87,7 @@ def test_a_drop_without_a_time_is_not_explained():
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("healthy", "overloaded")
+@pytest.mark.extended(keep=["healthy", "overloaded"])
 @pytest.mark.parametrize(
     ("after_restart", "workers", "code", "kind"),
     [("replays", 0, 0, DROPPED_IN_OUTAGE), ("loses", 2, 1, DROPPED_IN_OUTAGE), ("crawls", 0, 1, GENERATOR_TROUBLE)],

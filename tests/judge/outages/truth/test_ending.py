@@ -25,7 +25,7 @@ def run(load: str, harm: Harm, **settings) -> Run:
     return play(Scenario((LOADS[load],), faults=(Fault(FAULT_S, HEAL_S),), harms=harms, **settings))
 
 
-@pytest.mark.truth
+@pytest.mark.further
 @pytest.mark.parametrize("load", ["busy", "login", "phases"])
 def test_a_busy_healthy_load_ends_soon_after_the_deadline(load: str) -> None:
     found = run(load, Harm(Effect.HOLD, FAULT_S, HEAL_S + 3))
@@ -36,7 +36,7 @@ def test_a_busy_healthy_load_ends_soon_after_the_deadline(load: str) -> None:
     assert (LOGIN in recovery.too_rare) == (load == "login")
 
 
-@pytest.mark.truth
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("load", "harm"),
     [

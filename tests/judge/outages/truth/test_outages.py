@@ -16,7 +16,7 @@ from tests.judge.outages.truth.cases import BROKEN, SOUND, results
 SEEDS = 4
 
 
-@pytest.mark.sample(2)
+@pytest.mark.further(keep=2)
 @pytest.mark.parametrize("name", SOUND)
 def test_a_sound_run_is_clean(name):
     assert results(SOUND[name], SEEDS) == {CLEAN: SEEDS}
@@ -34,7 +34,7 @@ def test_a_silence_in_the_first_seconds_is_noticed(from_s):
     assert CLEAN not in results(lambda world: world.breaks("vanishes", from_s, from_s + 6).users("sdk ask", 10), SEEDS)
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize("how", ["fails", "hangs", "renames"])
 @pytest.mark.parametrize("is_planned", [False, True])
 def test_recovery_is_the_length_of_the_outage(how, is_planned):
@@ -60,7 +60,7 @@ def recovery_verdict(world, *tolerate):
     return thresholds.assess(world.case()).verdict
 
 
-@pytest.mark.sample(2)
+@pytest.mark.further(keep=2)
 @pytest.mark.parametrize("name", [name for name in SOUND if name != "a page that fails a share"])
 def test_a_sound_run_keeps_a_limit_on_recovery(name):
     assert recovery_verdict(SOUND[name](Sketch(0))) == "valid"
@@ -89,7 +89,7 @@ UNMEASURED = {
 }
 
 
-@pytest.mark.sample(2)
+@pytest.mark.further(keep=2)
 @pytest.mark.parametrize("name", UNMEASURED)
 def test_recovery_does_not_pass_over_a_sign_of_an_outage(name):
     assert "valid" not in {recovery_verdict(UNMEASURED[name](Sketch(seed))) for seed in range(SEEDS)}
@@ -100,7 +100,7 @@ def test_only_a_tolerance_for_its_name_settles_a_sign_of_an_outage(tolerance, ve
     assert recovery_verdict(UNMEASURED["a name that never works"](Sketch(0)), tolerance) == verdict
 
 
-@pytest.mark.sample(3)
+@pytest.mark.further(keep=3)
 @pytest.mark.parametrize(
     ("tolerance", "verdict"),
     [

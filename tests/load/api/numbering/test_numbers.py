@@ -69,7 +69,7 @@ def test_three_workers_number_the_visits_and_iterations_of_loads(run: Run) -> No
     assert read_contents(result.directory).latency.metrics.all()[0].is_share
 
 
-@pytest.mark.extended_except("locust-3-None")
+@pytest.mark.extended(keep=["locust-3-None"])
 @pytest.mark.further
 @pytest.mark.parametrize(
     ("command", "workers", "rate"), [("locust", 3, None), ("locust", 0, None), ("run", 3, 40), ("run", 0, 40)]

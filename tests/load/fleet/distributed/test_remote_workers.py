@@ -15,7 +15,7 @@ from tests.load.fleet.network import Network, require_namespaces
 from tests.load.process.preparation.test_main_job import WITHIN_S, assert_valid, wait_for_load
 from tests.support.processes import wait_until
 
-pytestmark = [pytest.mark.soak, pytest.mark.root]
+pytestmark = [pytest.mark.extended, pytest.mark.root]
 RAFT = [f"raft{node}" for node in NODES]
 
 

@@ -172,7 +172,7 @@ def visits_in(result: Result) -> dict[str, dict[str, int]]:
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("alone")
+@pytest.mark.extended(keep=["alone"])
 @pytest.mark.parametrize("options", [(), ("--workers=2", "--fast-requests")], ids=["alone", "workers"])
 def test_each_visit_is_one_session(tmp_path: Path, shop: Shop, options: tuple[str, ...]) -> None:
     (tmp_path / "script.py").write_text(HEADER + KINDS + KEEPER)

@@ -141,7 +141,7 @@ def test_a_server_without_a_fault_may_not_fail(checkout, fails_every, options, c
         assert limit_of(result)["measured"] == pytest.approx(sum(errors) / len(errors), rel=0.05)
 
 
-@pytest.mark.extended_except("lossy", "healthy")
+@pytest.mark.extended(keep=["lossy", "healthy"])
 @pytest.mark.further
 @pytest.mark.parametrize(
     ("drops_every", "options", "code"),

@@ -112,7 +112,7 @@ def test_the_users_own_locustfile_outranks_the_main_job(tmp_path: Path) -> None:
     assert real_run(tmp_path, None, "--list", command="locust", rate=None).returncode == 42
 
 
-@pytest.mark.soak
+@pytest.mark.extended
 def test_a_given_host_is_loaded_and_a_missed_threshold_is_the_exit_code(locust: Locust, run: RunDirectory) -> None:
     with ServerProcess("envelope") as server:
         options = f"--threshold p99<1us --csv {run.path.parent}/own"
@@ -122,7 +122,7 @@ def test_a_given_host_is_loaded_and_a_missed_threshold_is_the_exit_code(locust: 
     assert (run.path.parent / "own_stats.csv").exists()
 
 
-@pytest.mark.soak
+@pytest.mark.extended
 def test_sigkill_leaves_nothing(locust: Locust, run: RunDirectory) -> None:
     live = locust("-u 20 --processes 2")
     wait_for_load(run)
@@ -131,7 +131,7 @@ def test_sigkill_leaves_nothing(locust: Locust, run: RunDirectory) -> None:
     assert_ended(started)
 
 
-@pytest.mark.soak
+@pytest.mark.extended
 def test_master_and_workers(locust: Locust, run: RunDirectory) -> None:
     live = locust("-u 20 -t 10s", expect_workers=2)
     workers = [live.add_worker(None) for _ in range(2)]
@@ -147,7 +147,7 @@ def judged(live: RealRun, before: str = "") -> dict[str, Any]:
     return live.wait_for(page, "a verdict")
 
 
-@pytest.mark.soak
+@pytest.mark.extended
 def test_two_tests_in_the_web_ui(locust: Locust, run: RunDirectory) -> None:
     live = locust("--processes 2", web=True)
     live.wait_for(lambda: len(live.request("stats/requests").get("workers", ())) == 2, "the workers")

@@ -47,7 +47,7 @@ def check_class(one, rows, load):
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("0-0", "3-1")
+@pytest.mark.extended(keep=["0-0", "3-1"])
 @pytest.mark.parametrize("seed", range(6))
 @pytest.mark.parametrize("workers", [0, 3])
 def test_totals_and_sessions_are_exact(tmp_path, workers, seed):

@@ -164,7 +164,7 @@ def env():
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("True-0")
+@pytest.mark.extended(keep=["True-0"])
 @pytest.mark.parametrize(("is_fresh", "workers"), [(True, 0), (False, 0), (True, 2)])
 def test_each_wait_counts_once_in_the_request_that_it_delayed(tmp_path, env, is_fresh, workers):
     (tmp_path / "script.py").write_text(BASE + ALL_KINDS)

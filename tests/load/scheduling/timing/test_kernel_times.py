@@ -185,7 +185,7 @@ def test_replies_of_all_sizes_come_with_and_without_tls(
     assert ANSWER_AFTER_S <= longest_ms(kind, 60, "auto", tls) / 1e3 < below_s
 
 
-@pytest.mark.sample(1)
+@pytest.mark.further(keep=1)
 @pytest.mark.parametrize(
     ("think_s", "receive_times"), [(0, "auto"), (60, "process")], ids=["at full throttle", "as asked"]
 )

@@ -65,7 +65,7 @@ def assert_everything_is_accounted_for(result: LocustRun, at_least_s: float) -> 
     assert "DROPPED" not in result.log
 
 
-@pytest.mark.extended_except("options0")
+@pytest.mark.extended(keep=["options0"])
 @pytest.mark.parametrize(
     "options",
     [

@@ -28,7 +28,7 @@ def envelope() -> Iterator[str]:
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("alone")
+@pytest.mark.extended(keep=["alone"])
 @pytest.mark.parametrize("options", [(), ("--processes", "2"), ("--engine",)], ids=["alone", "workers", "engine"])
 def test_a_shape_offers_the_area_under_its_stages_and_ends_the_run(
     tmp_path: Path, envelope: str, options: tuple[str, ...]

@@ -53,7 +53,7 @@ def run_plan(folder, plan, users, limit, workers=0):
         return run.finish()
 
 
-@pytest.mark.extended_except("behind-library", "reconnects-our-events")
+@pytest.mark.extended(keep=["behind-library", "reconnects-our-events"])
 @pytest.mark.parametrize(("way", "client"), [(way, client) for way in WAYS for client in CLIENTS[way]])
 def test_old_messages_are_no_recovery(tmp_path, way, client):
     pauses_s, faults = WAYS[way]

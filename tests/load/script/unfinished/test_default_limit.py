@@ -38,7 +38,7 @@ def flaky_run(folder, *options, script=SCRIPT, **way):
 
 
 @pytest.mark.further
-@pytest.mark.extended_except("alone")
+@pytest.mark.extended(keep=["alone"])
 @pytest.mark.parametrize("workers", [0, 2], ids=["alone", "workers"])
 def test_failures_fail_the_run_unless_a_limit_covers_them(tmp_path, workers):
     server, result = flaky_run(tmp_path, workers=workers)

@@ -12,7 +12,7 @@ from tests.support.components import require_namespaces
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs sock_diag")
 
 
-@pytest.mark.extended_except("nginx-closes-overloaded")
+@pytest.mark.extended(keep=["nginx-closes-overloaded"])
 @pytest.mark.parametrize("name", [name for name in CASES if name != "node-abandoned"])
 def test_the_figures_are_those_of_the_log(tmp_path, name):
     case = CASES[name]

@@ -211,7 +211,7 @@ def seen_by_both(script: str, settings: dict[str, Any] | None = None) -> list[li
     return found
 
 
-@pytest.mark.sample(4)
+@pytest.mark.further(keep=4)
 @pytest.mark.parametrize("row", ROWS)
 def test_the_classes_differ_as_documented(row: str) -> None:
     difference = ROWS[row]

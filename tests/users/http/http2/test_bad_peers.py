@@ -103,7 +103,7 @@ CASES = {
 }
 
 
-@pytest.mark.sample(3)
+@pytest.mark.further(keep=3)
 @pytest.mark.parametrize("name", CASES)
 def test_the_failure_is_named(name):
     answer, expected = CASES[name]

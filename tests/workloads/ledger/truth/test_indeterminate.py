@@ -53,7 +53,7 @@ def add_fault_after_first_write(shop: Any) -> None:
     add_fault(shop, at_ns, at_ns + 1)
 
 
-@pytest.mark.sample(3)
+@pytest.mark.further(keep=3)
 @pytest.mark.parametrize(
     ("pattern", "cause", "expected"),
     [

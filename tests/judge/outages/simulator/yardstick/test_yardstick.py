@@ -10,7 +10,7 @@ from tests.judge.outages.simulator.truth import Health
 from tests.judge.outages.simulator.yardstick.comparison import Comparison
 from tests.judge.outages.simulator.yardstick.judging import by_small_model
 
-pytestmark = pytest.mark.truth
+pytestmark = pytest.mark.further
 
 
 @pytest.mark.parametrize(

@@ -65,7 +65,7 @@ def matrix(ways, healthy_ways):
     return pytest.mark.parametrize(("way", "protocol", "workers", "is_healthy"), cases)
 
 
-@pytest.mark.extended_except("no-pushes-rpc-2", "redirected-http-0", "errors-http-2-healthy")
+@pytest.mark.extended(keep=["no-pushes-rpc-2", "redirected-http-0", "errors-http-2-healthy"])
 @matrix(server.AFTER_RESTART, ["errors", "no-pushes"])
 def test_after_a_restart(tmp_path, way, protocol, workers, is_healthy):
     case = Case(tmp_path, way, protocol, workers, is_healthy)
@@ -102,7 +102,7 @@ def test_after_a_restart(tmp_path, way, protocol, workers, is_healthy):
     assert result.returncode in ([EXIT_VALID] if is_healthy else [EXIT_INVALID, EXIT_UNKNOWN])
 
 
-@pytest.mark.extended_except("refused-logins-http-2")
+@pytest.mark.extended(keep=["refused-logins-http-2"])
 @matrix([*server.FROM_THE_START, "short-feed", "cut-off"], server.FROM_THE_START)
 def test_from_the_start(tmp_path, way, protocol, workers, is_healthy):
     case, (port,) = Case(tmp_path, way, protocol, workers, is_healthy), free_ports(1)

@@ -52,7 +52,7 @@ class Packer(Shopper):
 """
 
 
-@pytest.mark.extended_except("run-0")
+@pytest.mark.extended(keep=["run-0"])
 @pytest.mark.further
 @WAYS
 def test_spare_users_pass_and_their_waits_are_no_time(tmp_path, command, workers):
@@ -114,7 +114,7 @@ class Packer(Shopper):
 """
 
 
-@pytest.mark.extended_except("100-run-0")
+@pytest.mark.extended(keep=["100-run-0"])
 @pytest.mark.further
 @WAYS
 @pytest.mark.parametrize("users", [2, 100])
