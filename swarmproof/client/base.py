@@ -28,7 +28,6 @@ from swarmproof.client.connections.connection import Connection
 from swarmproof.client.connections.failover import Failover
 from swarmproof.client.connections.request_ids import IdSpace, request_ids
 from swarmproof.client.connections.session import Session
-from swarmproof.client.connections.timeouts import CONNECT_DEADLINE_S
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.connections.user_url import UserUrl
 from swarmproof.client.recording.expectations import ANY
@@ -44,7 +43,9 @@ from swarmproof.client.recording.failures import (
 from swarmproof.client.recording.requests import Recording
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load import options
+from swarmproof.load.fleet.listening import protect_ports
 from swarmproof.load.locust_adapter.users import never_thinks
+from swarmproof.load.options.timeouts import CONNECT_DEADLINE_S
 from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.load.scheduling.timing import open_load
 from swarmproof.load.scheduling.timing.pace import Pace
@@ -55,6 +56,7 @@ from swarmproof.records.measurements.roles import Role
 lazy from swarmproof.client.calls.answers import LongExchange
 
 options.offer("receive_times")
+protect_ports()
 
 # "A client waits 10 ms doubling to 1 s, 5 retries" (server busy).
 BUSY_BACKOFF_S: Final = 0.010

@@ -47,7 +47,7 @@ from swarmproof.load.locust_adapter.users import (
 )
 from swarmproof.load.locust_adapter.visits.slots import slot_of
 from swarmproof.load.options import OptionMistake
-from swarmproof.load.own_options import own_option
+from swarmproof.load.options.own import own_option
 from swarmproof.load.process import attachment  # noqa: F401  (so that plain `locust` records and checks these users)
 from swarmproof.load.scheduling import scheduler  # noqa: F401  (so that a rate works with Locust as a library)
 from swarmproof.load.scheduling.timing import open_load

@@ -9,8 +9,8 @@ from locust.argument_parser import get_parser
 from locust.env import Environment
 
 from swarmproof.load.locust_adapter.environment.parts import available_classes, options_of, web_ui_of
-from swarmproof.load.own_options import is_own_name, is_planned
-from swarmproof.load.startup.profiles import load_options
+from swarmproof.load.options.own import is_own_name, is_planned
+from swarmproof.load.options.profiles import load_options
 from swarmproof.records.loads.load import LoadError
 from swarmproof.records.loads.profile import LoadProfile
 from swarmproof.records.loads.resolution import LoadOptions, declared_class, resolve

@@ -11,7 +11,7 @@ from gevent.lock import RLock
 from swarmproof.core.exit_codes import EXIT_VALID
 from swarmproof.judge.outages.recovery import RecoveryTime
 from swarmproof.load.locust_adapter.environment.parts import runner_of
-from swarmproof.load.own_options import is_planned, own_option
+from swarmproof.load.options.own import is_planned, own_option
 from swarmproof.load.process.measuring.progress import recent_rate
 from swarmproof.load.script.user_errors import user_errors
 from swarmproof.records.examples.logs import EXAMPLE_LOGS_JSONL

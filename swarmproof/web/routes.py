@@ -26,7 +26,7 @@ from swarmproof.load.locust_adapter.html_report import compile_report_once, exte
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.output import edit_template_arguments, errors_cleaned_first
 from swarmproof.load.locust_adapter.web.application import wrap_view
-from swarmproof.load.own_options import is_planned
+from swarmproof.load.options.own import is_planned
 from swarmproof.load.web_guard.login import is_let_in
 from swarmproof.records.examples.logs import read_example_logs
 from swarmproof.records.marks import MarkError, mark_now

@@ -23,10 +23,10 @@ from werkzeug.datastructures import ImmutableMultiDict
 from swarmproof.load.locust_adapter.environment.parts import app_of, available_classes, options_of, web_ui_of
 from swarmproof.load.locust_adapter.run_time import keep_web_timer
 from swarmproof.load.locust_adapter.runners import master_of
-from swarmproof.load.own_options import is_own_name, own_name, own_option
-from swarmproof.load.startup import thresholds
-from swarmproof.load.startup.plan_context import IS_HOST_FIXED
-from swarmproof.load.startup.profiles import load_options
+from swarmproof.load.options import thresholds
+from swarmproof.load.options.own import is_own_name, own_name, own_option
+from swarmproof.load.options.plan_context import IS_HOST_FIXED
+from swarmproof.load.options.profiles import load_options
 from swarmproof.load.startup.selector_check import why_selector_is_unmatched
 from swarmproof.load.startup.target_options import why_options_misfit
 from swarmproof.records.loads.load import LoadError

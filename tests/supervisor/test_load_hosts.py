@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from swarmproof.load import options
+from swarmproof.load.options import offers
 from swarmproof.supervisor.launcher.scenarios import find_scenario
 from swarmproof.supervisor.load_hosts import hosts_for, hosts_for_own, refuse_unrouted_host
 from swarmproof.supervisor.plan.host_options import MULTI_TARGET
@@ -107,7 +107,7 @@ def test_the_table_has_exactly_the_host_options_of_the_scenario(scenario: str) -
     with open(source, encoding="utf-8") as file:
         offered = re.findall(r'options\.offer_host\("(\w+)"', file.read())
     assert [f"{name}-host" for name in offered] == list(MULTI_TARGET[scenario])
-    assert {f"{name}_host" for name in offered} <= set(options.offered)
+    assert {f"{name}_host" for name in offered} <= set(offers.offered)
 
 
 def test_a_locustfile_is_the_one_beside_its_plan(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

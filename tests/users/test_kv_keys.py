@@ -5,7 +5,7 @@ from argparse import Namespace
 import pytest
 
 from swarmproof.load.options import OptionMistake
-from swarmproof.load.run_settings import RunSettings
+from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.users.kv.keys import Keyspace, number_of_keys
 
 

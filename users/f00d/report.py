@@ -22,7 +22,7 @@ from prometheus_client.exposition import CONTENT_TYPE_PLAIN_0_0_4, generate_late
 
 from swarmproof.load import options
 from swarmproof.load.control.environment_state import COMMANDER
-from swarmproof.load.own_options import is_planned
+from swarmproof.load.options.own import is_planned
 from swarmproof.load.web_guard.origins import guarded
 from swarmproof.records.measurements.performance_report import (
     Samples,

@@ -24,8 +24,8 @@ from swarmproof.load.control.environment_state import COMMANDER
 from swarmproof.load.locust_adapter.environment.parts import available_classes
 from swarmproof.load.locust_adapter.environment.state import EnvironmentState
 from swarmproof.load.locust_adapter.listeners import listeners_of, prepend_listener
-from swarmproof.load.own_options import own_option
-from swarmproof.load.run_settings import RunSettings
+from swarmproof.load.options.own import own_option
+from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import Host
 from swarmproof.records.histories.writers import Writer

@@ -15,7 +15,7 @@ import secrets
 from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.load import options
-from swarmproof.load.run_settings import RunSettings
+from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.protocols.kv import Value
 
 if TYPE_CHECKING:

@@ -11,7 +11,7 @@ from locust.env import Environment
 from swarmproof.client.user import ProtocolUser
 from swarmproof.load import options
 from swarmproof.load.locust_adapter.environment.parts import available_classes
-from swarmproof.load.own_options import own_name
+from swarmproof.load.options.own import own_name
 from swarmproof.load.scheduling.timing.pace import Pace
 from swarmproof.protocols.host import Host
 from swarmproof.protocols.kv import OK, KvReply

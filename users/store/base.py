@@ -12,7 +12,7 @@ from swarmproof.core.registry import PluginError
 from swarmproof.load import options
 from swarmproof.load.locust_adapter.listeners import listeners_of
 from swarmproof.load.options import OptionMistake
-from swarmproof.load.run_settings import RunSettings
+from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import Host
 from swarmproof.protocols.kv import APPEND, DELETE, GET, PUT

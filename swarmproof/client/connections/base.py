@@ -33,7 +33,6 @@ from swarmproof.client.connections.request_ids import IdSpace, request_ids
 from swarmproof.client.connections.routing import Router
 from swarmproof.client.connections.session import Session
 from swarmproof.client.connections.strays import OnStray, Strays
-from swarmproof.client.connections.timeouts import CONNECT_DEADLINE_S, REPLY_TIMEOUT_S
 from swarmproof.client.connections.transport import Endpoint, TlsFilter
 from swarmproof.client.recording.failures import (
     CheckFailed,
@@ -44,6 +43,7 @@ from swarmproof.client.recording.failures import (
     UserCodeRaised,
 )
 from swarmproof.core.units import NS_PER_S
+from swarmproof.load.options.timeouts import CONNECT_DEADLINE_S, REPLY_TIMEOUT_S
 from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.load.scheduling.timing.kernel_times import kernel_times
 from swarmproof.load.tracking.own_lateness import own_lateness

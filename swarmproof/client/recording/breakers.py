@@ -6,7 +6,7 @@ from locust import events
 from locust.env import Environment
 
 from swarmproof.load import options
-from swarmproof.load.own_options import own_option
+from swarmproof.load.options.own import own_option
 lazy from swarmproof.client.recording.breaker import RecordedBreaker
 
 RESET_S: Final = 60.0

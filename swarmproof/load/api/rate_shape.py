@@ -16,7 +16,7 @@ from locust import LoadTestShape
 from locust.env import Environment
 
 from swarmproof.load.control.environment_state import SCHEDULER
-from swarmproof.load.own_options import own_name
+from swarmproof.load.options.own import own_name
 from swarmproof.load.process import attachment  # noqa: F401  (records the lateness and the drops of stock users)
 from swarmproof.load.scheduling import scheduler  # noqa: F401  (offers --rate, and runs it)
 from swarmproof.load.scheduling.timing.arrivals import CONSTANT, KINDS

@@ -11,8 +11,8 @@ from locust.runners import MasterRunner, WorkerRunner
 from swarmproof.load.locust_adapter.fast_requests.obstacles import find_obstacle
 from swarmproof.load.locust_adapter.fast_requests.switch import turn_off, turn_on
 from swarmproof.load.locust_adapter.runtime.optimizations import Obstacle
-from swarmproof.load.own_options import own_option
-from swarmproof.load.run_settings import RunSettings
+from swarmproof.load.options.own import own_option
+from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.run.load_kinds import FAST_REQUESTS_UNUSED
 

@@ -9,7 +9,7 @@ from locust.runners import WorkerRunner
 
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.runtime.optimizations import SWITCH, are_switched_off, follow_master, report_unused
-from swarmproof.load.run_settings import RunSettings
+from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.run.load_kinds import OPTIMIZATION_UNUSED
 

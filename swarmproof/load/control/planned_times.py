@@ -18,8 +18,8 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.load.control.environment_state import SCHEDULER, LoadScheduler
 from swarmproof.load.locust_adapter.environment.parts import options_of, runner_of
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
-from swarmproof.load.startup.plan_context import PLAN_CONTEXT
-from swarmproof.load.startup.profiles import profile_of
+from swarmproof.load.options.plan_context import PLAN_CONTEXT
+from swarmproof.load.options.profiles import profile_of
 from swarmproof.records.run.read_protocol import end_load_file
 from swarmproof.records.run_directory import RunDirectory
 

@@ -26,7 +26,7 @@ from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.membership.forks import end_forks_with_parent
 from swarmproof.load.locust_adapter.parsers import actions_by_flag
 from swarmproof.load.locust_adapter.web.application import before_start
-from swarmproof.load.own_options import has_own_options, is_planned
+from swarmproof.load.options.own import has_own_options, is_planned
 from swarmproof.load.startup.bind_hosts import DEFAULT_BIND_HOST, MASTER_NOTICE, WEB_NOTICE
 from swarmproof.load.startup.script_output import announce_warning
 from swarmproof.load.startup.settings import ERROR_PREFIX

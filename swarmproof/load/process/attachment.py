@@ -38,7 +38,8 @@ from swarmproof.load.locust_adapter.locust_csv import escape_locust_csv
 from swarmproof.load.locust_adapter.loop_clock import update_clock_at_init
 from swarmproof.load.locust_adapter.parsers import decode_config_files
 from swarmproof.load.locust_adapter.runners import keep_monitor_running
-from swarmproof.load.own_options import add_own_options, own_option
+from swarmproof.load.options import thresholds
+from swarmproof.load.options.own import add_own_options, own_option
 from swarmproof.load.process.conclusion.claims import needs_records, needs_verdict
 from swarmproof.load.process.conclusion.verdict import stream_of
 from swarmproof.load.process.measuring import busy_poll
@@ -55,7 +56,7 @@ from swarmproof.load.script.repeated_tracebacks import repeated_tracebacks
 from swarmproof.load.script.script_exit import script_exit
 from swarmproof.load.setups.registry import SETUPS
 from swarmproof.load.setups.sharing import ValueReceiver
-from swarmproof.load.startup import labels, thresholds, tolerances
+from swarmproof.load.startup import labels, tolerances
 from swarmproof.targets.runtime.lost_output import flush_or_drop
 from swarmproof.web.monitoring.metrics_options import add_options as add_metrics_options
 

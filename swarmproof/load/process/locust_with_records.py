@@ -18,6 +18,7 @@ from swarmproof.core.portable import system
 from swarmproof.core.portable.text import write_utf8
 from swarmproof.load.locust_adapter.runtime.logs import redact_streams
 from swarmproof.load.locust_adapter.startup import import_locust_quickly, load_without_working_directory
+from swarmproof.load.options.plan_context import PLAN_CONTEXT
 from swarmproof.load.process.preparation.inspection import inspect_and_exit
 from swarmproof.load.startup import host_table
 from swarmproof.load.startup.jobs import (
@@ -31,7 +32,6 @@ from swarmproof.load.startup.jobs import (
     TryJob,
     take_job,
 )
-from swarmproof.load.startup.plan_context import PLAN_CONTEXT
 from swarmproof.load.startup.script_output import marking_script_output
 from swarmproof.load.startup.settings import ERROR_PREFIX, USER_SCRIPT, Settings, install
 

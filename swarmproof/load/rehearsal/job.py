@@ -15,7 +15,7 @@ from swarmproof.load.locust_adapter.runners import watch_failures
 from swarmproof.load.locust_adapter.runtime.debugger import debug_on
 from swarmproof.load.locust_adapter.runtime.sleeps import intercept_sleeps
 from swarmproof.load.locust_adapter.task_walk import dispatch_no_users, walk_task_sets
-from swarmproof.load.own_options import own_name
+from swarmproof.load.options.own import own_name
 from swarmproof.load.rehearsal.console import DebuggerConsole
 from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.load.rehearsal.journal import Journal

@@ -37,13 +37,13 @@ from swarmproof.load.locust_adapter.task_walk import TaskKey, TaskWalk
 from swarmproof.load.locust_adapter.users import replace_run, wrap_on_stop
 from swarmproof.load.locust_adapter.visits.leftovers import Leftovers
 from swarmproof.load.locust_adapter.visits.slots import VisitOver
+from swarmproof.load.options.profiles import profile_of
 from swarmproof.load.rehearsal.journal import Journal, OpenStep, is_synchronizing, script_lines
 from swarmproof.load.rehearsal.prospects import TryProspects
 from swarmproof.load.rehearsal.time_limit import Overdue, TimeLimits
 from swarmproof.load.script.pending_checks import has_pending_check
 from swarmproof.load.script.script_exceptions import is_ours, is_users, place_of
 from swarmproof.load.startup.jobs import TryJob
-from swarmproof.load.startup.profiles import profile_of
 from swarmproof.load.tracking.redirect_steps import FOLLOWING
 from swarmproof.load.tracking.script_objects import attribute_of
 from swarmproof.load.tracking.stream_life import open_streams

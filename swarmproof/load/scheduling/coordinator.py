@@ -14,7 +14,7 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.membership.heartbeats import is_silent
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
-from swarmproof.load.run_settings import RunSettings
+from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.load.scheduling.group_coordinator import GroupCoordinator
 from swarmproof.load.scheduling.messages import Status
 from swarmproof.load.scheduling.timing.open_load import schedule_for

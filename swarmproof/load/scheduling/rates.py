@@ -16,7 +16,7 @@ from gevent import getcurrent
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load import options
 from swarmproof.load.locust_adapter.environment.parts import runner_of
-from swarmproof.load.run_settings import RunSettings
+from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.load.scheduling.executor import NEVER, Executor, wait_until
 from swarmproof.load.scheduling.gate import Gate
 from swarmproof.load.scheduling.messages import HANDOVER_S, LAST_ARRIVALS_S, Order, Status

@@ -24,8 +24,9 @@ from swarmproof.load.locust_adapter.tags import is_emptied_by_tags
 from swarmproof.load.locust_adapter.task_starts import schedule_tasks
 from swarmproof.load.locust_adapter.users import STOPPING, set_state
 from swarmproof.load.options import OptionMistake
-from swarmproof.load.own_options import is_planned
-from swarmproof.load.run_settings import RunSettings
+from swarmproof.load.options.own import is_planned
+from swarmproof.load.options.profiles import checked_profile, profile_of, rate_warnings
+from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.load.scheduling.coordinator import Coordinator
 from swarmproof.load.scheduling.executor import Executor
 from swarmproof.load.scheduling.gate import Gate
@@ -35,7 +36,6 @@ from swarmproof.load.scheduling.rates import RequestRate
 from swarmproof.load.scheduling.spikes import Spikes
 from swarmproof.load.scheduling.timing.arrival_queue import ARRIVAL_QUEUE
 from swarmproof.load.scheduling.timing.open_load import check_options
-from swarmproof.load.startup.profiles import checked_profile, profile_of, rate_warnings
 from swarmproof.load.startup.script_output import warn_on_console
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.loads.load import LoadError

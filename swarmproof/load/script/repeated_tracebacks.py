@@ -12,9 +12,9 @@ from swarmproof.core.details import wants_details
 from swarmproof.core.listing import name_some
 from swarmproof.load.locust_adapter.runtime.exceptions import filter_greenlet_tracebacks
 from swarmproof.load.locust_adapter.runtime.internal_errors import attempt
-from swarmproof.load.own_options import is_planned
+from swarmproof.load.locust_adapter.runtime.logs import SCRIPT_HANDLER
+from swarmproof.load.options.own import is_planned
 from swarmproof.load.script.script_exceptions import place_of
-from swarmproof.load.startup.script_output import SCRIPT_HANDLER
 from swarmproof.load.tracking.exception_state import exception_state
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.measurements.evidence import Place

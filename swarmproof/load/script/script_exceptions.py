@@ -24,7 +24,7 @@ from swarmproof.load.locust_adapter.listeners import ENDINGS, add_recording_list
 from swarmproof.load.locust_adapter.runtime.hidden_exceptions import watch_hidden_exceptions
 from swarmproof.load.locust_adapter.runtime.internal_errors import attempt, guarded
 from swarmproof.load.locust_adapter.users import wrap_script_method
-from swarmproof.load.own_options import own_option
+from swarmproof.load.options.own import own_option
 from swarmproof.load.script.failure_examples import failure_examples
 from swarmproof.load.script.raised_calls import note_unreported_shortage, unreported_failure
 from swarmproof.load.tracking.exception_state import exception_state

@@ -21,7 +21,7 @@ from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.listeners import after_listeners, listener_frame
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.locust_adapter.runtime.processes import exit_now, intercept_exit
-from swarmproof.load.own_options import is_planned
+from swarmproof.load.options.own import is_planned
 from swarmproof.load.script.script_endings import note_quit
 from swarmproof.load.script.script_exceptions import is_ours
 from swarmproof.targets.runtime.lost_output import flush_or_drop

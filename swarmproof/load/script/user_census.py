@@ -36,10 +36,10 @@ from swarmproof.load.locust_adapter.users import (
     wrap_on_stop,
 )
 from swarmproof.load.locust_adapter.visits.slots import Slot, VisitOver, is_visitor
+from swarmproof.load.options.profiles import profile_of
 from swarmproof.load.script.pending_checks import has_pending_check
 from swarmproof.load.script.script_endings import is_error
 from swarmproof.load.script.script_exceptions import is_users
-from swarmproof.load.startup.profiles import profile_of
 from swarmproof.load.tracking.class_service import ProcessService
 from swarmproof.load.tracking.exception_state import exception_state
 from swarmproof.load.tracking.greenlet_state import greenlet_state

@@ -1,4 +1,4 @@
-"""What a Locust process is told: its job, arguments, settings and load profile, and its run directory.
+"""What a Locust process is told: its job, arguments and settings, and its run directory.
 
 The supervisor imports these modules too, so those that it uses must not import Locust.
 """

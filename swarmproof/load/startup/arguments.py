@@ -17,7 +17,7 @@ from swarmproof.load.locust_adapter.parsers import (
     secret_spellings,
     setting_sources,
 )
-from swarmproof.load.own_options import PREFIX, is_own
+from swarmproof.load.options.own import PREFIX, is_own
 from swarmproof.load.startup.plan_options import (
     OF_OUR_USERS,
     UNRECOGNIZED,

@@ -4,7 +4,7 @@ import argparse
 from typing import Any
 
 from swarmproof.core.labels import parse_labels
-from swarmproof.load.own_options import own_option
+from swarmproof.load.options.own import own_option
 from swarmproof.records.run.run_info import RunInfo, read_run_info, update_run_info
 from swarmproof.records.run_directory import RunDirectory
 

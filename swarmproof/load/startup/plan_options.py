@@ -9,8 +9,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 
 from swarmproof.load.locust_adapter.parsers import actions_by_flag
-from swarmproof.load.own_options import PREFIX, is_own
-from swarmproof.load.run_settings import ChoosesReads
+from swarmproof.load.options.own import PREFIX, is_own
+from swarmproof.load.options.run_settings import ChoosesReads
 
 #: Followed by the number of arguments after it that `pack` has made.
 _MARK: Final = "--plan-options="

@@ -4,7 +4,7 @@ import secrets
 from pathlib import Path
 from typing import Any
 
-from swarmproof.load.own_options import own_option
+from swarmproof.load.options.own import own_option
 from swarmproof.records.run_directory import CONTROL_SOCKET, RunDirectory, RunDirectoryError, make_ignored_folder
 from swarmproof.targets.runtime.control import ControlError, ask
 

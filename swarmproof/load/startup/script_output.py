@@ -16,11 +16,10 @@ from typing import Any, Final, TextIO
 
 from swarmproof.core.details import wants_details
 from swarmproof.core.redaction import redact
+from swarmproof.load.locust_adapter.runtime.logs import SCRIPT_HANDLER
 from swarmproof.load.locust_adapter.startup import wrap_logging_setup
 
 MARK: Final = "script  "
-#: The name of the log handler whose lines are marked.
-SCRIPT_HANDLER: Final = "swarmproof.script"
 HOST_MARK: Final = "host  "
 FLEET_MARK: Final = "fleet  "
 SETUP_MARK: Final = "setup  "

@@ -14,9 +14,9 @@ from swarmproof.judge.limit_language.limits import Limit, split_limits, stored_l
 from swarmproof.judge.limit_language.selector_syntax import KEY_PATTERN, parse_selector
 from swarmproof.load.locust_adapter.environment.parts import available_classes, options_of
 from swarmproof.load.locust_adapter.task_lists import limitable_tasks
-from swarmproof.load.own_options import own_option
-from swarmproof.load.startup.plan_context import PLAN_CONTEXT
-from swarmproof.load.startup.profiles import load_options, profile_of
+from swarmproof.load.options.own import own_option
+from swarmproof.load.options.plan_context import PLAN_CONTEXT
+from swarmproof.load.options.profiles import load_options, profile_of
 from swarmproof.load.startup.used_files import user_modules
 from swarmproof.records.loads.profile import LoadProfile
 from swarmproof.records.loads.resolution import LoadOptions

@@ -1,7 +1,8 @@
 """Filters the settings that a Locust process of a run reads from configuration files and variables.
 
 A user's locustfile keeps them, as Locust promises, and a built-in scenario has none. The exception is what the
-supervisor acts on: it takes those settings before the run (`supervisor.api.locust_settings`), and passes them as options.
+supervisor acts on: it takes those settings before the run (`supervisor.api.locust_settings`), and passes them as
+options.
 """
 
 import contextlib
@@ -18,8 +19,8 @@ from swarmproof.load.locust_adapter.parsers import (
     actions_of,
     intercept_parsing,
 )
-from swarmproof.load.own_options import PREFIX, is_complete, is_own
-from swarmproof.load.run_settings import RunSettings
+from swarmproof.load.options.own import PREFIX, is_complete, is_own
+from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.load.startup.plan_options import fit, why_unrecognized
 from swarmproof.load.startup.target_options import set_defaults
 from swarmproof.targets.stores.address import PASSWORD_VARIABLE

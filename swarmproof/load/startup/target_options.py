@@ -7,8 +7,8 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from swarmproof.load.locust_adapter.parsers import actions_of
-from swarmproof.load.own_options import is_own, own_name
-from swarmproof.load.startup.plan_context import PLAN_CONTEXT
+from swarmproof.load.options.own import is_own, own_name
+from swarmproof.load.options.plan_context import PLAN_CONTEXT
 
 if TYPE_CHECKING:
     from locust.env import Environment

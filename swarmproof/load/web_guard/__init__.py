@@ -13,7 +13,7 @@ from locust.env import Environment
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.web.application import wrap_application
 from swarmproof.load.locust_adapter.web.host_check import remove_host_check, remove_host_option
-from swarmproof.load.own_options import add_own_options, has_own_options
+from swarmproof.load.options.own import add_own_options, has_own_options
 from swarmproof.load.web_guard import forms, login, origins
 
 

@@ -19,7 +19,7 @@ from markupsafe import escape
 from werkzeug.wrappers import Request, Response
 
 from swarmproof.load.locust_adapter.web.host_check import LOCUST_VARIABLE, OPTION
-from swarmproof.load.own_options import own_name, own_option
+from swarmproof.load.options.own import own_name, own_option
 
 logger = logging.getLogger(__name__)
 

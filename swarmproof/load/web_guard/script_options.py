@@ -16,7 +16,7 @@ from locust.util.timespan import parse_timespan
 
 from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.tags import are_tasks_filtered, unknown_tags
-from swarmproof.load.own_options import is_planned, own_name, own_option
+from swarmproof.load.options.own import is_planned, own_name, own_option
 
 
 class Refused(Exception):

@@ -26,14 +26,14 @@ from swarmproof.load.fleet.joining.address import worker_command
 from swarmproof.load.fleet.joining.files import words_in
 from swarmproof.load.fleet.joining.messages import SUPPLIES_VARIABLE, Supplies
 from swarmproof.load.locust_adapter.runtime import optimizations
-from swarmproof.load.own_options import PREFIX
+from swarmproof.load.options.own import PREFIX
+from swarmproof.load.options.plan_context import PlanContext
 from swarmproof.load.startup import host_table
 from swarmproof.load.startup.bind_hosts import MASTER_NOTICE, WEB_NOTICE, from_here
 from swarmproof.load.startup.jobs import (
     LOCUST_PROGRAM,
     Job,
     LoadJob,
-    PlanContext,
     ReadJob,
     RolesJob,
     job_environment,

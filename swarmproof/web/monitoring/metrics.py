@@ -29,7 +29,7 @@ from swarmproof.core.redaction.urls import without_path_tokens
 from swarmproof.core.yielding import interruptible
 from swarmproof.load.control.environment_state import SCHEDULER
 from swarmproof.load.locust_adapter.environment.parts import app_of
-from swarmproof.load.own_options import is_planned, own_option
+from swarmproof.load.options.own import is_planned, own_option
 from swarmproof.load.process.measuring.generator_health import Health
 from swarmproof.load.web_guard.origins import guarded, metrics_problem
 from swarmproof.records.marks import as_of_now

@@ -5,7 +5,7 @@ from typing import Any
 
 from locust.env import Environment
 
-from swarmproof.load.own_options import own_option
+from swarmproof.load.options.own import own_option
 from swarmproof.records.durations import parse_duration_s
 from swarmproof.records.scrapers import WAIT_S
 

@@ -11,7 +11,7 @@ from locust import argument_parser, events
 
 from swarmproof.commands.cli import app
 from swarmproof.load import options
-from swarmproof.load.own_options import own_option
+from swarmproof.load.options.own import own_option
 from swarmproof.load.startup.arguments import Answer, ArgumentMistake, Question, sort_arguments
 from swarmproof.load.startup.plan_options import fit, pack, read_options
 

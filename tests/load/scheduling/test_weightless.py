@@ -4,7 +4,7 @@ import pytest
 from locust import User
 from locust.env import Environment
 
-from swarmproof.load.startup.profiles import checked_profile
+from swarmproof.load.options.profiles import checked_profile
 from swarmproof.records.loads.load import Load, LoadError
 
 

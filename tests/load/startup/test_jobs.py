@@ -6,12 +6,12 @@ from pathlib import Path
 import grimp
 import pytest
 
+from swarmproof.load.options.plan_context import PlanContext
 from swarmproof.load.startup.arguments import Question
 from swarmproof.load.startup.jobs import (
     InspectJob,
     Job,
     LoadJob,
-    PlanContext,
     ReadJob,
     RolesJob,
     job_environment,

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 import gevent
 import pytest
 
-from swarmproof.load.run_settings import RunSettings
+from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.systems.etcd import store as etcd_store
 from swarmproof.systems.etcd.store import EtcdError, Gateway
 from swarmproof.targets.runtime.sockets.ports import free_ports

@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 from locust.env import Environment
 
+from swarmproof.load.options.plan_context import PlanContext
 from swarmproof.load.process.final_reading.stores import read_back
 from swarmproof.load.process.preparation.locustfile import apply_plan
-from swarmproof.load.startup.jobs import PlanContext
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.histories.events import read_events
 from swarmproof.records.histories.operations import read_operations

@@ -11,7 +11,7 @@ import pytest
 from swarmproof.client.recording.servers_words import servers_words
 from swarmproof.judge.read_back import REPLICAS_NOT_READ
 from swarmproof.load.options import OPTIONS
-from swarmproof.load.run_settings import RunSettings
+from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.systems.zookeeper import store as zookeeper
 from swarmproof.targets.runtime.sockets.loopback import accepts
 from swarmproof.targets.runtime.sockets.ports import free_ports

@@ -18,7 +18,7 @@ from swarmproof.load.fleet.distributed.placement import Placement
 from swarmproof.load.fleet.distributed.worker_slots import SlotReport
 from swarmproof.load.locust_adapter.membership.dispatch import Assignment, Dispatch
 from swarmproof.load.locust_adapter.membership.heartbeats import exits_in_s, is_connected
-from swarmproof.load.run_settings import RunSettings
+from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.records.run.load_info import LoadInfo
 
 logger = logging.getLogger("swarmproof.fleet")

@@ -25,7 +25,7 @@ from swarmproof.core.redaction.sent.digests import DIGEST_BYTES, MAX_DIGESTS
 from swarmproof.core.redaction.sent.folder import ALWAYS_NS, FOLDER_VARIABLE, RELAY_VARIABLE, DigestFile
 from swarmproof.load.locust_adapter.attempts.sockets import wrap_writes
 from swarmproof.load.locust_adapter.listeners import prepend_listener
-from swarmproof.load.run_settings import RunSettings
+from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.load.time_slices import PAUSE_S, at_once
 
 _MESSAGE: Final = "swarmproof_sent_secrets"

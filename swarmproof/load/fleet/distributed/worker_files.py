@@ -26,7 +26,7 @@ from swarmproof.load.fleet.joining.file_list import shortened
 from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.runtime.path_watch import LIST, MATCH, READ, WRITE, watch_paths
-from swarmproof.load.startup.plan_context import PLAN_CONTEXT
+from swarmproof.load.options.plan_context import PLAN_CONTEXT
 from swarmproof.load.startup.used_files import is_installed
 from swarmproof.records.run.load_info import LoadInfo
 

@@ -10,7 +10,7 @@ from locust.exception import RPCError
 
 from swarmproof.load.locust_adapter.membership.dispatch import StartUsers, around_spawn_jobs
 from swarmproof.load.locust_adapter.runners import worker_of
-from swarmproof.load.run_settings import RunSettings
+from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.load.script.user_census import UserCensus
 
 #: Worker to master: a `SlotReport`, as soon as users have ended. It is also under this key in each of Locust's reports.

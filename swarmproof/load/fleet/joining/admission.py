@@ -20,7 +20,7 @@ from swarmproof.load.locust_adapter.channel.master_messages import MessageFilter
 from swarmproof.load.locust_adapter.environment.parts import options_of, runner_of
 from swarmproof.load.locust_adapter.runners import master_of
 from swarmproof.load.locust_adapter.startup import runs_locustfile
-from swarmproof.load.own_options import is_planned
+from swarmproof.load.options.own import is_planned
 from swarmproof.load.startup.used_files import UsedFiles
 from swarmproof.records.plain_text import printable
 from swarmproof.records.run.load_kinds import DIFFERENT_FILES, DIFFERENT_SCRIPT

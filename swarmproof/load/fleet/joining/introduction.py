@@ -24,7 +24,7 @@ from swarmproof.load.fleet.joining.notices import MAX_PEER_CHARS
 from swarmproof.load.fleet.joining.scripts import describe_script
 from swarmproof.load.fleet.joining.variables import WorkerVariables
 from swarmproof.load.locust_adapter.channel.arrivals import around_connecting
-from swarmproof.load.own_options import is_planned
+from swarmproof.load.options.own import is_planned
 from swarmproof.load.startup.jobs import COPY_VARIABLE
 from swarmproof.records.plain_text import printable
 

@@ -29,7 +29,7 @@ from swarmproof.load.fleet.joining.messages import (
 from swarmproof.load.fleet.joining.notices import NOTICES
 from swarmproof.load.fleet.joining.scripts import locustfiles_of
 from swarmproof.load.locust_adapter.environment.parts import options_of
-from swarmproof.load.own_options import is_planned, own_option
+from swarmproof.load.options.own import is_planned, own_option
 from swarmproof.load.startup.arguments import LocustfileInfo
 from swarmproof.load.startup.used_files import FEED_FILES, UsedFiles, import_roots, is_built_in, user_modules
 from swarmproof.records.plain_text import printable

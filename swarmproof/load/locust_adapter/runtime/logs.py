@@ -3,11 +3,14 @@
 import functools
 import logging
 from collections.abc import Callable
-from typing import Any
+from typing import Any, Final
 
 from swarmproof.core.redaction import redact
 from swarmproof.core.redaction.streams import redact_writes
 from swarmproof.load.locust_adapter.patches import Function, around, wrap
+
+#: The name of the log handler that marks the lines of a script for a supervisor.
+SCRIPT_HANDLER: Final = "swarmproof.script"
 
 
 @functools.cache

@@ -14,10 +14,10 @@ A plain load test stays unrecorded, so that replacing Locust's `FastHttpUser` wi
 
 from typing import TYPE_CHECKING, Final
 
-from swarmproof.load.own_options import own_option
+from swarmproof.load.options.own import own_option
+from swarmproof.load.options.profiles import profile_of
 from swarmproof.load.process.final_reading import declared_reads
 from swarmproof.load.setups.registry import SETUPS
-from swarmproof.load.startup.profiles import profile_of
 from swarmproof.records.loads.spikes import plans_spike
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.request_names import MAX_NAMES

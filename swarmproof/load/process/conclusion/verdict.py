@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TextIO
 
 from swarmproof.core.exit_codes import BY_SEVERITY, EXIT_HARNESS, EXIT_UNKNOWN, worst
 from swarmproof.load.locust_adapter.runners import forget_unhandled_exception
-from swarmproof.load.own_options import is_planned, own_option
+from swarmproof.load.options.own import is_planned, own_option
 from swarmproof.load.process.conclusion.claims import needs_verdict
 from swarmproof.load.process.conclusion.locust_exit import locust_exit
 from swarmproof.load.script.script_exit import exit_status

@@ -16,7 +16,7 @@ import gevent
 
 from swarmproof.core.details import wants_details
 from swarmproof.core.redaction import redact
-from swarmproof.load.own_options import is_planned
+from swarmproof.load.options.own import is_planned
 from swarmproof.load.script.background_errors import background_errors
 from swarmproof.records.histories.operations import HistoryError
 from swarmproof.records.run.read_protocol import APPLICATION, DONE, READY, ReadStatus, release_file, task_file

@@ -6,8 +6,8 @@ A shortfall is time lost in the generator: stock Locust with 1000 busy users sho
 from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.core.units import NS_PER_US
-from swarmproof.load.own_options import own_option
-from swarmproof.load.startup.profiles import profile_of
+from swarmproof.load.options.own import own_option
+from swarmproof.load.options.profiles import profile_of
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.measurements.histogram import Histogram
 from swarmproof.records.measurements.roles import Role

@@ -7,7 +7,7 @@ from locust.argument_parser import default_args_dict
 
 from swarmproof.core.redaction import HIDDEN, redact_data
 from swarmproof.load.locust_adapter.parsers import actions_of
-from swarmproof.load.own_options import is_own, own_name
+from swarmproof.load.options.own import is_own, own_name
 
 _TAGS: Final = ("tags", "exclude_tags")
 #: Those of Locust's options that change what the users do or what is measured, and have no field in `LoadInfo`.

@@ -21,7 +21,7 @@ from swarmproof.judge.outages.affected import WITH_HISTORY
 from swarmproof.load.control.environment_state import COMMANDER
 from swarmproof.load.control.planned_times import stages_s
 from swarmproof.load.locust_adapter.environment.parts import options_of
-from swarmproof.load.own_options import is_planned
+from swarmproof.load.options.own import is_planned
 from swarmproof.load.process.measuring.available_memory import available_bytes
 from swarmproof.load.startup.script_output import announce_warning
 from swarmproof.load.time_slices import in_turns

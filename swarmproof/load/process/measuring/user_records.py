@@ -10,7 +10,7 @@ from gevent import getcurrent
 
 from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
-from swarmproof.load.own_options import is_planned, own_option
+from swarmproof.load.options.own import is_planned, own_option
 from swarmproof.load.process.measuring.busy_poll import BusyPoll
 from swarmproof.load.process.measuring.generator_health import HealthProbe
 from swarmproof.load.process.measuring.littles_law import LittlesLaw, lanes_of

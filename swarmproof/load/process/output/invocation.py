@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from swarmproof.core.redaction import HIDDEN, redact_data
 from swarmproof.judge.kinds.spelling import OWN_FLAGS
 from swarmproof.load.locust_adapter.environment.parts import available_classes, options_of
-from swarmproof.load.own_options import is_own, is_own_name, is_planned
+from swarmproof.load.options.own import is_own, is_own_name, is_planned
 from swarmproof.load.process.output.redacted_output import secret_flags
 from swarmproof.load.startup.plan_options import key_of, spelled
 from swarmproof.load.startup.used_files import SCENARIOS_PACKAGE

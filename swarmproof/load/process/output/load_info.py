@@ -8,11 +8,11 @@ from swarmproof.core.redaction import redact_data
 from swarmproof.load.control import fast_requests
 from swarmproof.load.control.planned_times import stages_s
 from swarmproof.load.locust_adapter.environment.parts import options_of
-from swarmproof.load.own_options import own_option
+from swarmproof.load.options.own import own_option
+from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.load.process.measuring.generator_health import Health
 from swarmproof.load.process.measuring.load_options import load_options
 from swarmproof.load.process.output.redacted_output import newest_parser
-from swarmproof.load.run_settings import RunSettings
 from swarmproof.load.script.user_errors import user_errors
 from swarmproof.load.startup.run_directory import scenario_of
 from swarmproof.records.measurements.evidence import TASKS_STARTED, TASKS_WITH_REQUEST

@@ -13,10 +13,10 @@ from swarmproof.judge.limit_language.limit_names import bare_name
 from swarmproof.judge.limit_language.selector_syntax import parse_selector
 from swarmproof.load.control.environment_state import COMMANDER
 from swarmproof.load.locust_adapter.listeners import prepend_listener
-from swarmproof.load.own_options import own_option
-from swarmproof.load.run_settings import RunSettings
+from swarmproof.load.options.own import own_option
+from swarmproof.load.options.run_settings import RunSettings
+from swarmproof.load.options.thresholds import valid_limits
 from swarmproof.load.script.renamed_errors import renamed_error
-from swarmproof.load.startup.thresholds import valid_limits
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.load.tracking.task_runs import TaskRuns
 from swarmproof.records.examples.folding import FailureTexts

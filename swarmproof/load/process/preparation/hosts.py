@@ -18,8 +18,8 @@ from locust.env import Environment
 
 from swarmproof.load.locust_adapter.environment.parts import options_of
 from swarmproof.load.locust_adapter.users import has_http_fixture, set_port
+from swarmproof.load.options.further_hosts import address_of
 from swarmproof.load.process.preparation.target_ports import listening_places
-from swarmproof.load.startup.host_options import address_of
 from swarmproof.load.startup.jobs import STATED_TCP_VARIABLE
 from swarmproof.protocols.host_forms import HostForm, Node, with_scheme
 from swarmproof.targets.network.linked_hosts import through_links

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 from swarmproof.load.locust_adapter.environment.parts import available_classes, options_of
 from swarmproof.load.locust_adapter.tags import unknown_tags
 from swarmproof.load.locust_adapter.task_lists import why_task_hides_method
-from swarmproof.load.own_options import is_planned, own_option
+from swarmproof.load.options.own import is_planned, own_option
 from swarmproof.load.process.conclusion.claims import needs_verdict
 from swarmproof.load.process.preparation.unused_loads import why_load_is_unused
 from swarmproof.load.process.processes.attached import EXTENSION
@@ -52,6 +52,6 @@ def idle_options(environment: Environment) -> Iterator[str]:
     if own_option(parsed, "metrics_host", "127.0.0.1") != "127.0.0.1" and own_option(parsed, "metrics_port") == "":
         yield "--metrics-host has no effect without --metrics-port"
     if parsed.headless:  # the start form can still change the host and the options
-        from swarmproof.load.options import without_effect  # it imports our clients' parts, which few tests need
+        from swarmproof.load.startup.unread_options import without_effect  # its import adds to Locust's parser
 
         yield from without_effect(environment)

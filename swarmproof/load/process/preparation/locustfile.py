@@ -14,6 +14,10 @@ from locust.runners import WorkerRunner
 from swarmproof.load.control.environment_state import COMMANDER
 from swarmproof.load.locust_adapter.environment.parts import options_of, runner_of
 from swarmproof.load.locust_adapter.listeners import after_listeners
+from swarmproof.load.options.further_hosts import address_of
+from swarmproof.load.options.plan_context import IS_HOST_FIXED, PlanContext
+from swarmproof.load.options.profiles import profile_of
+from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.load.process.preparation.hosts import (
     UnknownPort,
     hosts_by_class,
@@ -21,12 +25,7 @@ from swarmproof.load.process.preparation.hosts import (
     point_at_targets,
     separate_ports,
 )
-from swarmproof.load.run_settings import RunSettings
 from swarmproof.load.startup.destination import describe_hosts
-from swarmproof.load.startup.host_options import address_of
-from swarmproof.load.startup.jobs import PlanContext
-from swarmproof.load.startup.plan_context import IS_HOST_FIXED
-from swarmproof.load.startup.profiles import profile_of
 from swarmproof.load.startup.script_output import announce_host
 from swarmproof.records.run.load_kinds import EARLY_END
 from swarmproof.records.run.observations import Observation, append_observation

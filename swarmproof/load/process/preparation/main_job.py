@@ -17,8 +17,8 @@ from locust.argument_parser import DEFAULT_CONFIG_FILES, get_empty_argument_pars
 from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.load.fleet.joining.scripts import edited_main_users
 from swarmproof.load.locust_adapter.locust_help import asks_for_help
-from swarmproof.load.own_options import is_planned
-from swarmproof.load.startup.host_options import host_option_of, user_classes_in
+from swarmproof.load.options.further_hosts import host_option_of, user_classes_in
+from swarmproof.load.options.own import is_planned
 from swarmproof.load.startup.plan_options import key_of
 from swarmproof.load.startup.used_files import MAIN_SCENARIO, SCENARIOS_PACKAGE
 from swarmproof.targets.runtime.errors import TargetError

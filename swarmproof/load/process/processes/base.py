@@ -27,10 +27,10 @@ from swarmproof.load.locust_adapter.http_clients.in_flight import cancel_remaini
 from swarmproof.load.locust_adapter.listeners import listeners_of, prepend_listener
 from swarmproof.load.locust_adapter.runners import send_report
 from swarmproof.load.locust_adapter.runtime.internal_errors import attempt, guarded
+from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.load.process.conclusion.claims import needs_records
 from swarmproof.load.process.measuring.measured_period import set_listeners_apart
 from swarmproof.load.process.measuring.user_records import Loading
-from swarmproof.load.run_settings import RunSettings
 from swarmproof.load.script.background_errors import background_errors
 from swarmproof.load.script.blocked_users import BlockedUsers
 from swarmproof.load.script.listener_errors import listener_errors

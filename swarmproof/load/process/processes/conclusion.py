@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import gevent
 
-from swarmproof.load.own_options import is_planned
+from swarmproof.load.options.own import is_planned
 from swarmproof.load.process.conclusion.locust_exit import fail_on_wrong_replies
 from swarmproof.load.process.conclusion.verdict import Verdicts
 from swarmproof.load.process.final_reading import FinalReadPhase, begin_final_reads

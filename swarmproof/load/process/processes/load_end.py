@@ -10,7 +10,7 @@ from locust.env import Environment
 from locust.runners import STATE_SPAWNING
 
 from swarmproof.load.locust_adapter.environment.parts import runner_of
-from swarmproof.load.own_options import is_planned
+from swarmproof.load.options.own import is_planned
 from swarmproof.records.run.load_kinds import EARLY_END, SLOW_STOP
 from swarmproof.records.run.observations import Observation, append_observation
 from swarmproof.records.run.read_protocol import load_ended_file

@@ -29,7 +29,8 @@ from swarmproof.load.locust_adapter.final_csv import close_csv_files_safely
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.run_time import RunTimer, end_test, handle_sigterm_in_shape
 from swarmproof.load.locust_adapter.runners import master_of
-from swarmproof.load.own_options import is_planned, own_name, own_option
+from swarmproof.load.options import thresholds
+from swarmproof.load.options.own import is_planned, own_name, own_option
 from swarmproof.load.process.conclusion.claims import needs_records
 from swarmproof.load.process.measuring.generator_health import Health
 from swarmproof.load.process.processes.base import RunExtension
@@ -40,7 +41,7 @@ from swarmproof.load.process.processes.setup_phase import SetupPhase
 from swarmproof.load.process.processes.shutdown import Shutdown
 from swarmproof.load.process.processes.statistics_reset import StatisticsReset
 from swarmproof.load.setups.registry import SETUPS
-from swarmproof.load.startup import labels, thresholds, tolerances
+from swarmproof.load.startup import labels, tolerances
 from swarmproof.load.startup.run_directory import RunHome, mark
 from swarmproof.records.clock import clock_name
 from swarmproof.records.measurements.latency import Delta, LatencyStore

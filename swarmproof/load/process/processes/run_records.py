@@ -15,7 +15,8 @@ from swarmproof.load.control import fast_requests
 from swarmproof.load.control.environment_state import SCHEDULER, USED_UP_FEEDS
 from swarmproof.load.fleet.distributed.worker_files import WORKER_FILES
 from swarmproof.load.locust_adapter.environment.parts import runner_of
-from swarmproof.load.own_options import is_planned, own_option
+from swarmproof.load.options.own import is_planned, own_option
+from swarmproof.load.options.profiles import profile_of
 from swarmproof.load.process.measuring.generator_health import Health
 from swarmproof.load.process.measuring.histograms import Results
 from swarmproof.load.process.measuring.littles_law import LittlesLaw, applies
@@ -25,7 +26,6 @@ from swarmproof.load.process.output.load_info import describe_load, evidence_of,
 from swarmproof.load.process.output.queue_counts import queue_counts
 from swarmproof.load.process.processes.load_end import LoadEnd
 from swarmproof.load.process.processes.worker_reports import WorkerReports
-from swarmproof.load.startup.profiles import profile_of
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.breakdown.split import SplitWriter
 from swarmproof.records.clock import read_clock

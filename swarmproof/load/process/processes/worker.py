@@ -24,7 +24,7 @@ from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.run_time import before_first_users
 from swarmproof.load.locust_adapter.runners import send_report, worker_of
 from swarmproof.load.locust_adapter.users import set_port
-from swarmproof.load.own_options import is_planned, own_option
+from swarmproof.load.options.own import is_planned, own_option
 from swarmproof.load.process.conclusion.claims import needs_records
 from swarmproof.load.process.measuring.generator_health import ProcessHealth
 from swarmproof.load.process.measuring.user_records import Loading

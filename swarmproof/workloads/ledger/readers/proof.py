@@ -13,10 +13,10 @@ from swarmproof.core.listing import name_some
 from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
+from swarmproof.load.options.profiles import load_options
 from swarmproof.load.process.final_reading.phase import FinalReadPhase
 from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.load.script.observers import observing
-from swarmproof.load.startup.profiles import load_options
 from swarmproof.records.histories.entry_values import Values, digest_of, fields_of
 from swarmproof.records.histories.event_tail import EventTail
 from swarmproof.records.histories.events import EventLog

@@ -15,8 +15,8 @@ from locust.user.users import PytestUser
 
 from swarmproof import GrpcUser, WebSocketEchoUser
 from swarmproof.load.fleet.distributed.loopback_targets import hosts_of, loopback_ports
+from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.load.process.preparation.hosts import UnknownPort, point_at_targets, separate_ports
-from swarmproof.load.run_settings import RunSettings
 from swarmproof.protocols.host_forms import HostForm
 from tests.support.leftovers import swarmproof
 

@@ -22,7 +22,8 @@ PROBE = """
 import json, sys, locust
 from locust import argument_parser, env
 from locust.util.load_locustfile import load_locustfile
-from swarmproof.load import options
+from swarmproof.load.options.offers import offered_by
+from swarmproof.load.startup import unread_options as options
 
 class Watched:
     def __init__(self, values):
@@ -40,11 +41,11 @@ for user in classes.values():
         return env.Environment(user_classes=[user], parsed_options=Watched(defaults | changes), host=host)
     read.clear()
     user(environment())
-    unread = set(options.offered_by) - read - set(options.OF_ALL_USERS)
+    unread = set(offered_by) - read - set(options.OF_ALL_USERS)
     changed = {name: environment(**{name: "other"}) for name in unread}
     ignored[user.__name__] = [name for name in unread if not list(options.without_effect(changed[name]))]
     read_to_refuse = ("byte_order", "frame_byte_order", "field_bytes") if user.__name__ == "BadEnvelope" else ()
-    for name in set(options.offered_by) - unread - {*options.NEEDS, "tls_ca", *read_to_refuse}:
+    for name in set(offered_by) - unread - {*options.NEEDS, "tls_ca", *read_to_refuse}:
         assert not list(options.without_effect(environment(**{name: "other"}))), (user, name)
 print(json.dumps(ignored))
 """

@@ -7,8 +7,8 @@ import pytest
 from locust import HttpUser, User
 from locust.env import Environment
 
+from swarmproof.load.options.plan_context import PlanContext
 from swarmproof.load.process.preparation.locustfile import apply_plan
-from swarmproof.load.startup.jobs import PlanContext
 from swarmproof.targets.network.linked_hosts import port_of, through_links
 
 

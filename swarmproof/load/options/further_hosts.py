@@ -8,7 +8,7 @@ from locust import FastHttpUser, HttpUser, User, events
 from locust.env import Environment
 
 from swarmproof.load.locust_adapter.parsers import actions_by_flag
-from swarmproof.load.own_options import add_own_options
+from swarmproof.load.options.own import add_own_options
 from swarmproof.protocols.host_forms import with_scheme
 
 

@@ -6,32 +6,21 @@ web form converts what was typed to the type of the default.
 """
 
 import argparse
-import contextlib
 import functools
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from functools import lru_cache
-from importlib import resources
-from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
-from swarmproof.client.connections.timeouts import CONNECT_DEADLINE_S, REPLY_TIMEOUT_S
-from swarmproof.load.fleet.listening import protect_ports
 from swarmproof.load.locust_adapter.loop_clock import update_clock_at_init
-from swarmproof.load.own_options import add_own_options, own_option
-from swarmproof.load.run_settings import ChoosesReads
-from swarmproof.load.startup.host_options import offer_further_hosts as offer_further_hosts  # noqa: PLC0414
-from swarmproof.load.startup.profiles import profile_of
-from swarmproof.load.startup.target_options import options_of_targets
-from swarmproof.protocols.errors import LocalProtocolError
+from swarmproof.load.options.own import add_own_options, own_option
+from swarmproof.load.options.run_settings import ChoosesReads
+from swarmproof.load.options.timeouts import CONNECT_DEADLINE_S, REPLY_TIMEOUT_S
 from swarmproof.records.durations import parse_duration_s
 from swarmproof.records.loads.load import MAX_ITERATIONS
 from swarmproof.records.rates import parse_stages
 from swarmproof.targets.stores.options import StoreOption
 from swarmproof.targets.stores.systems import SYSTEMS
-
-if TYPE_CHECKING:
-    from locust.env import Environment
 
 # Above this the pending map, not the wire, is what is measured; a server's own limits are far below.
 MAX_DEPTH: Final = 10_000
@@ -294,20 +283,6 @@ offered: dict[str, dict[str, Any]] = {}
 #: The modules that have offered each option.
 offered_by: dict[str, set[str]] = {}
 
-#: Options that also apply to the rate of a `Load`.
-_OF_ANY_RATE: Final = ("arrivals", "arrivals_seed", "max_lateness")
-#: Options that have an effect only together with another one.
-NEEDS: Final = {
-    **dict.fromkeys(("rate_counts", *_OF_ANY_RATE), "rate"),
-    "breaker_reset": "breaker",
-}
-#: Options that only the default workload of a store reads.
-_OF_KEYS_WORKLOAD: Final = ("mix", "stale_reads")
-#: Options that the base classes of all users read, whichever module has offered them.
-OF_ALL_USERS: Final = ("depth", "engine", "timeout", "connect_deadline")
-_SCHEMES_WITHOUT_TLS: Final = ("ws", "tcp", "kv", "grpc")
-_USERS_PACKAGE: Final = "swarmproof.users."
-
 
 @functools.cache
 def store_options() -> dict[str, StoreOption]:
@@ -349,62 +324,6 @@ def offer(*names: str) -> None:
     for name in names:
         offered[name] = _settings(name)
         offered_by.setdefault(name, set()).add(module)
-
-
-def without_effect(environment: Environment) -> Iterator[str]:
-    """Yield one sentence for each option that differs from its default, and that no user of this test would read."""
-    parsed, users = environment.parsed_options, environment.user_classes
-    defaults = {name: offered[name]["default"] for name in offered_by if name not in options_of_targets(environment)}
-    given = [name for name, default in defaults.items() if own_option(parsed, name, default) != default]
-    of_shape = ["rate"] if environment.shape_class else []  # as `RateShape` does, it may set one
-    has_class_rate = any(group.rate for group in profile_of(environment).class_groups)
-    for name in given:
-        if has_class_rate and name in _OF_ANY_RATE:
-            continue
-        flag = f"--{name.replace('_', '-')}"
-        if name in NEEDS and NEEDS[name] not in (*given, *of_shape):
-            yield f"{flag} has no effect without --{NEEDS[name]}"
-        elif name in _OF_KEYS_WORKLOAD and "workload" in given and all(map(_is_built_in, users)):
-            yield f"{flag} has no effect on the workload {own_option(parsed, 'workload')}; leave it out"
-        elif not any(_may_read(user, name) for user in users):
-            yield f"{flag} has no effect on {', '.join(user.__name__ for user in users)}; leave it out"
-        elif name == "tls_ca":
-            schemes = [_scheme(user, environment) for user in users if _may_read(user, name)]
-            if set(schemes) <= set(_SCHEMES_WITHOUT_TLS):
-                takes_tls = any("tls" in getattr(user, "schemes", ()) for user in users)
-                secure = "wss" if "ws" in schemes else "tls" if takes_tls else ""
-                remedy = f"use a {secure}:// host, or leave it out" if secure else "leave it out"
-                yield f"{flag} has no effect, because {'ws' if 'ws' in schemes else schemes[0]}:// has no TLS; {remedy}"
-
-
-def _is_built_in(user: type) -> bool:
-    """Whether the class is one of a built-in scenario. Locust imports those by their path."""
-    file = getattr(sys.modules.get(user.__module__), "__file__", None)
-    scenarios = Path(str(resources.files("swarmproof.locustfiles"))).resolve()
-    return file is not None and Path(file).resolve().parent == scenarios
-
-
-def _may_read(user: type, name: str) -> bool:
-    """Whether a user class may read an option. A built-in one reads those that the modules of its bases offer."""
-    modules = offered_by[name]
-    if name in OF_ALL_USERS or not all(one.startswith(_USERS_PACKAGE) for one in modules) or not _is_built_in(user):
-        return True
-    bases = {base.__module__ for base in user.__mro__}
-    # A module without a user class, such as that of a client, serves the users of its package.
-    helpers = {one.rpartition(".")[0] for one in modules if not _defines_a_user(one)}
-    return bool(bases & modules or helpers & {base.rpartition(".")[0] for base in bases})
-
-
-def _defines_a_user(module: str) -> bool:
-    found = vars(sys.modules[module]).values()
-    return any(isinstance(one, type) and one.__module__ == module and hasattr(one, "follows_rate") for one in found)
-
-
-def _scheme(user_class: Any, environment: Environment) -> str:
-    """The scheme of the host that a user class will load; "" if that is not known."""
-    with contextlib.suppress(AttributeError, LocalProtocolError):
-        return str(user_class.target(environment).scheme)
-    return ""
 
 
 def offer_host(name: str, default: str, what: str) -> None:
@@ -463,5 +382,4 @@ def _register(parser: Any, **_: Any) -> None:
         )
 
 
-protect_ports()
 update_clock_at_init()

@@ -7,9 +7,9 @@ from locust.runners import WorkerRunner
 
 from swarmproof.load.locust_adapter.environment.parts import available_classes
 from swarmproof.load.locust_adapter.task_lists import why_endless, why_no_visits, why_unschedulable
-from swarmproof.load.own_options import own_option
-from swarmproof.load.run_settings import RunSettings
-from swarmproof.load.startup.plan_context import PLAN_CONTEXT
+from swarmproof.load.options.own import own_option
+from swarmproof.load.options.plan_context import PLAN_CONTEXT
+from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.records.loads.load import LoadError
 from swarmproof.records.loads.profile import LoadProfile
 from swarmproof.records.loads.resolution import DeclaredClass, LoadOptions, declared_class, load_warnings, resolve

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from swarmproof.judge.limit_language.limits import Limit, ThresholdError, limit_table, split_limits, stored_limits
-from swarmproof.load.own_options import own_option
+from swarmproof.load.options.own import own_option
 from swarmproof.records.run.run_info import RunInfo, read_run_info, update_run_info
 from swarmproof.records.run_directory import RunDirectory
 

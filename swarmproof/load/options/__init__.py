@@ -1,0 +1,35 @@
+"""The options of the load: what they are, how they reach Locust's parser and the workers, and how they are read.
+
+A user module calls `offer` for the options that it reads, and `value` to read one. The supervisor imports this package
+too, so it imports Locust only when one of the names below is used.
+"""
+
+lazy from swarmproof.load.options.further_hosts import offer_further_hosts
+lazy from swarmproof.load.options.offers import (
+    MAX_PAYLOAD_BYTES,
+    OPTIONS,
+    OptionMistake,
+    carry_payloads_of,
+    offer,
+    offer_host,
+    option_conflict,
+    payload_bytes,
+    store_options,
+    value,
+    whole,
+)
+
+__all__ = [
+    "MAX_PAYLOAD_BYTES",
+    "OPTIONS",
+    "OptionMistake",
+    "carry_payloads_of",
+    "offer",
+    "offer_further_hosts",
+    "offer_host",
+    "option_conflict",
+    "payload_bytes",
+    "store_options",
+    "value",
+    "whole",
+]
