@@ -19,9 +19,9 @@ from swarmproof.judge.data.loss_counts import end_ns
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.foreign.formats import OWN, Format
-from swarmproof.judge.gaps import with_lost_workers
 from swarmproof.judge.imported_checks import assessment_of
 from swarmproof.judge.kinds import NOTHING_EXAMINED
+from swarmproof.judge.lost_workers import with_lost_workers
 from swarmproof.judge.public_check import as_checks
 from swarmproof.judge.questions import DATA
 from swarmproof.judge.run_events import RunEvents

@@ -9,13 +9,14 @@ from typing import Final
 
 from swarmproof.core.registry import PluginError
 from swarmproof.judge.checker import NIL, Checker, Recording, checker_of, usable_checkers
+from swarmproof.judge.checks.gaps import with_history_damage
 from swarmproof.judge.claims import KEYS, stated_in, why_uncheckable
 from swarmproof.judge.exports import judge_export
 from swarmproof.judge.foreign import registers
 from swarmproof.judge.foreign.events import READS, WRITES, Event
 from swarmproof.judge.foreign.formats import OWN, Format, beginning_of, first_of_own, format_of, header_of, read_events
-from swarmproof.judge.gaps import with_history_damage, with_lost_workers
 from swarmproof.judge.judging import judge_operations
+from swarmproof.judge.lost_workers import with_lost_workers
 from swarmproof.judge.public_check import as_checks
 from swarmproof.judge.verdict import Verdict
 from swarmproof.records.histories.operations import OPS, HistoryError

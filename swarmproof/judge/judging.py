@@ -9,10 +9,10 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from swarmproof.judge import gaps
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks import generator, invariants, observations, protocol, records, user_code
+from swarmproof.judge.checks import gaps, generator, invariants, observations, protocol, records, user_code
+from swarmproof.judge.checks.accounting import Accounting
 from swarmproof.judge.checks.availability import backlogs, election, faults, liveness, services, targets
 from swarmproof.judge.checks.consistency import (
     duplicates,
@@ -22,6 +22,7 @@ from swarmproof.judge.checks.consistency import (
     sequential,
     values,
 )
+from swarmproof.judge.checks.consistency.loss_times import with_loss_times
 from swarmproof.judge.checks.load import check as load
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.claims import (
@@ -35,10 +36,8 @@ from swarmproof.judge.claims import (
     verdict_on_claims,
     why_uncheckable,
 )
-from swarmproof.judge.data.loss_times import with_loss_times
 from swarmproof.judge.imported_checks import assessment_of
 from swarmproof.judge.kinds import LOST_WORKER, NO_WORKER_LEFT
-from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.order.linearizability import Limits
 from swarmproof.judge.parts.divided_history import read_in_parts
 from swarmproof.judge.public_check import as_checks

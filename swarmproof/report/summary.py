@@ -19,7 +19,7 @@ from swarmproof.core.listing import name_some, some_clauses
 from swarmproof.core.portable import system
 from swarmproof.core.redaction import redact
 from swarmproof.judge.answers import Decision, Finding, Question, Value
-from swarmproof.judge.checks.performance.lateness_discount import REPEAT_ON_TIME
+from swarmproof.judge.checks.delivery.lateness_discount import REPEAT_ON_TIME
 from swarmproof.judge.claims import KEYS, LINEARIZABLE
 from swarmproof.judge.kinds import (
     GENERATOR_TROUBLE,

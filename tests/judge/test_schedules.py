@@ -3,7 +3,7 @@
 import pytest
 
 from swarmproof.judge import kinds
-from swarmproof.judge.checks.load.schedules import observations_of_schedules
+from swarmproof.judge.checks.delivery.schedules import observations_of_schedules
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.judging import verdict_of
 from swarmproof.records.loads.resolution import DeclaredClass, LoadOptions, resolve

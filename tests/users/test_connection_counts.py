@@ -4,8 +4,8 @@ import socket
 
 import pytest
 
-from swarmproof.judge.checks.load.account import classes_of
-from swarmproof.judge.checks.load.nodes import nodes_of
+from swarmproof.judge.checks.delivery.account import classes_of
+from swarmproof.judge.checks.delivery.nodes import nodes_of
 from swarmproof.records.measurements.latency import LatencyStore
 from tests.locustfiles.runs import run_locust
 from tests.users.dishonest.f00d_device import DISCONNECT, Device

@@ -8,22 +8,23 @@ from typing import Any
 from swarmproof.core.message import SEE_REQUESTS, Message
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks.load.deviations import MAX_MISSING_SHARE, surplus_arrivals
-from swarmproof.judge.checks.load.dropped import drops_in_outages
-from swarmproof.judge.checks.load.empty_feeds import empty_feeds
-from swarmproof.judge.checks.load.lag import (
+from swarmproof.judge.checks.accounting import Accounting
+from swarmproof.judge.checks.delivery.deviations import MAX_MISSING_SHARE, surplus_arrivals
+from swarmproof.judge.checks.delivery.dropped import drops_in_outages
+from swarmproof.judge.checks.delivery.lag import (
     MAX_THROTTLED_SHARE,
     REMEDY_IF_HELD_UP,
     long_stalls,
     was_bottleneck,
     was_held_up,
 )
-from swarmproof.judge.checks.load.lateness import large_lateness
-from swarmproof.judge.checks.load.queues import is_held_by_queue
-from swarmproof.judge.checks.load.sizing import Sizing, advice_on_processes, size_load
+from swarmproof.judge.checks.delivery.lateness import large_lateness
+from swarmproof.judge.checks.delivery.missed_arrivals import is_backlog, missed_arrivals
+from swarmproof.judge.checks.delivery.queues import is_held_by_queue
+from swarmproof.judge.checks.delivery.sizing import Sizing, advice_on_processes, size_load
+from swarmproof.judge.checks.gaps import AVOID_SHORTAGE
 from swarmproof.judge.checks.performance.evidence import blocked_text
 from swarmproof.judge.finding import Finding
-from swarmproof.judge.gaps import AVOID_SHORTAGE
 from swarmproof.judge.kinds import (
     DIFFERENT_LOAD,
     GENERATOR_TROUBLE,
@@ -38,11 +39,10 @@ from swarmproof.judge.kinds import (
     UNFINISHED_RUN,
     USER_LIMIT,
 )
-from swarmproof.judge.observations.accounting import Accounting
-from swarmproof.judge.verdict import VALID, Examined, grouped, lasting, plural
+from swarmproof.judge.verdict import VALID, Examined, grouped, plural
 from swarmproof.judge.weighing import apply_rulings
 from swarmproof.records.measurements.evidence import LATE_UNMEASURED
-from swarmproof.records.measurements.latency import SERVICE, LatencyStore
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.offered import TASKS
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.observations import Observation
@@ -51,8 +51,6 @@ from swarmproof.records.run.run_info import RunInfo
 
 NAME = "generator"
 
-#: Tasks that never started are in no percentile. At the end, those of this many seconds may still be waiting, or two.
-_MAX_BACKLOG_S = 0.5
 
 _REASONS_NAMED = 3
 _PATHS_NAMED = 10
@@ -216,23 +214,6 @@ def remedy_for_lag(info: RunInfo, sizing: Sizing) -> str:
     return "lower the load, give the generator idle cores and more workers, or remove calls that block it"
 
 
-def missed_arrivals(case: Case, sizing: Sizing, text: str) -> Message:
-    """Arrivals are missed for lack of rows, CPU time or users. If none explains it, the kind's remedy applies."""
-    common = case.info.load.profile.common
-    feeds = empty_feeds(case.info.load, case.latency, common.classes if common else ())
-    if feeds.is_major:
-        return feeds.explain(Message(text, details=text))
-    step = advice_on_processes(sizing, case.info)
-    if sizing.users and case.latency:
-        times = case.latency.histogram(kind=SERVICE)
-        text += f": all {plural(case.info.load.target_users, 'user')} were busy"
-        text += f", and the server's replies took {lasting(times.sum_us * 1000 // max(times.total, 1))} on average"
-        step = f"use -u {sizing.users}, which this rate needs at these response times, or lower the rate"
-    elif step:
-        text += ": the load generator lacked CPU time"
-    return feeds.explain(Message(text, step, details=text))
-
-
 def _lag(info: RunInfo, sizing: Sizing) -> Iterator[Observation]:
     load = info.load
     if (throttled := load.generator_throttled_share or 0.0) > MAX_THROTTLED_SHARE:
@@ -253,13 +234,6 @@ def _lag(info: RunInfo, sizing: Sizing) -> Iterator[Observation]:
 
 def _some(paths: Sequence[str]) -> str:
     return ", ".join(paths[:_PATHS_NAMED]) + (" and more" if len(paths) > _PATHS_NAMED else "")
-
-
-def is_backlog(case: Case, waiting: int, per_s: float, end_s: float) -> bool:
-    """Whether more tasks were waiting than is usual when a rate ended, `end_s` seconds into the load."""
-    at_s = (case.info.load.start_ns or 0) / 1e9 + end_s
-    stalled_s = case.latency.evidence.stalls.lateness_s(at_s, _MAX_BACKLOG_S) if case.latency else 0
-    return waiting > max(2, per_s * (_MAX_BACKLOG_S + stalled_s))
 
 
 def _of_backlog(case: Case, sizing: Sizing) -> Iterator[Observation]:

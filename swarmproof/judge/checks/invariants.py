@@ -11,10 +11,10 @@ from typing import Any, Final
 from swarmproof.core.message import Message
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks.accounting import Accounting
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.history import FAILED_CAS, GET, STATUS_OK
 from swarmproof.judge.kinds import UNREAD_DATA
-from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.verdict import INVALID, INVARIANT, UNKNOWN, VALID, Examined, grouped
 from swarmproof.records.histories.call_outcomes import READING
 from swarmproof.records.histories.ledgers import LEDGER, STALLED_LEDGER

@@ -10,6 +10,7 @@ from swarmproof.core.portable import system
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks.accounting import Accounting
 from swarmproof.judge.checks.availability import services
 from swarmproof.judge.checks.availability.open_breakers import open_at_the_end
 from swarmproof.judge.checks.availability.unproven_requests import unanswered
@@ -18,7 +19,6 @@ from swarmproof.judge.checks.performance.thresholds import limited_failures
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.holding import only_holds
 from swarmproof.judge.kinds import FAILED_REQUESTS, OVERLOAD, UNUSED_TOLERANCE
-from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.observations.tolerance_subjects import OF_REQUESTS, OF_SERVICES, unknown_subjects
 from swarmproof.judge.outages.reconnects import is_overloaded
 from swarmproof.judge.verdict import VALID, Examined, grouped, plural

@@ -12,8 +12,8 @@ from swarmproof.core.listing import and_more, name_some
 from swarmproof.core.message import SERVER_LOG, TRY, Message
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case, Protocol
+from swarmproof.judge.checks.delivery.untimed import unverified_events
 from swarmproof.judge.checks.load.connections import describe_connections
-from swarmproof.judge.checks.performance.untimed import unverified_events
 from swarmproof.judge.checks.reply_gaps import describe_gaps, describe_replies, step_for_other_form
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.history import STATUS_OK

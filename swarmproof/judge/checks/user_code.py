@@ -18,13 +18,13 @@ from swarmproof.core.message import SEE_EXAMPLES
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks.accounting import Accounting
 from swarmproof.judge.checks.availability.outages import of_impacts
 from swarmproof.judge.checks.load.failed_load import FailedLoad
 from swarmproof.judge.checks.performance.thresholds import limited_seconds
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds import NEVER_WORKED, NO_CONNECTION, UNPROVEN_RECOVERY
 from swarmproof.judge.kinds.table import kind_of_observation
-from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.outages.reconnects import Omission
 from swarmproof.judge.stall_discount import possible_timeouts
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Examined, grouped, plural

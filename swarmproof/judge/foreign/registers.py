@@ -6,7 +6,7 @@ from typing import Any, Final
 
 from swarmproof.judge.foreign.error_names import ABSENT, COMPARED, error_name
 from swarmproof.judge.foreign.events import Event, is_pair
-from swarmproof.judge.verdict import plural
+from swarmproof.judge.wording import plural
 from swarmproof.records.histories.jsonl import JsonLines
 from swarmproof.records.histories.operations import FAIL, OK, HistoryError, Operation
 from swarmproof.records.storage.values import TypedTexts, as_text

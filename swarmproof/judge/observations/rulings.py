@@ -16,7 +16,7 @@ from swarmproof.judge.wording import grouped
 class Ruling:
     """An observation with its effect: "invalid", "unknown", "noted" or "explained".
 
-    See `judge.observations.accounting`.
+    See `judge.checks.accounting`.
     """
 
     kind: str

@@ -16,9 +16,9 @@ from swarmproof.core.listing import name_some
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.availability import Availability
 from swarmproof.judge.outages.baseline import BY_CHANCE, ENOUGH, IN_A_ROW, support
-from swarmproof.judge.outages.closing import Closing, have_stopped
 from swarmproof.judge.outages.decision.rule import State
 from swarmproof.judge.outages.detection import RELAPSE_S, Impact, Outage
+from swarmproof.judge.outages.gathering.closing import Closing, have_stopped
 from swarmproof.judge.outages.impact import Outages, divided, windows_of
 from swarmproof.judge.outages.periods import FAILED, HUNG
 from swarmproof.judge.outages.recovery import Slowdown

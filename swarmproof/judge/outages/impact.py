@@ -4,7 +4,7 @@ The window of a fault lasts until the next fault, so no failure counts twice. Ev
 succeeded before, is examined: only the users' requests show what depends on what. Classes that share no fault are
 examined as if they were separate runs.
 
-First `decision.passes` completes the facts of all names. Only then is anything decided, or a decision read.
+First `gathering.passes` completes the facts of all names. Only then is anything decided, or a decision read.
 """
 
 import math
@@ -17,14 +17,14 @@ from typing import Final
 from swarmproof.core.intervals import joined
 from swarmproof.core.units import NS_PER_S, to_ns
 from swarmproof.judge.outages.availability import HANGS_S
-from swarmproof.judge.outages.closing import (
+from swarmproof.judge.outages.deadline import deadlines_of
+from swarmproof.judge.outages.decision.rule import State
+from swarmproof.judge.outages.detection import RELAPSE_S, Impact, only_slows
+from swarmproof.judge.outages.gathering.closing import (
     Closing,
 )
-from swarmproof.judge.outages.deadline import deadlines_of
-from swarmproof.judge.outages.decision.passes import add_outages
-from swarmproof.judge.outages.decision.rule import State
-from swarmproof.judge.outages.decision.spike_stages import has_stray_failures
-from swarmproof.judge.outages.detection import RELAPSE_S, Impact, only_slows
+from swarmproof.judge.outages.gathering.passes import add_outages
+from swarmproof.judge.outages.gathering.spike_stages import has_stray_failures
 from swarmproof.judge.outages.history import UserHistory
 from swarmproof.judge.outages.incidents import find_incidents
 from swarmproof.judge.outages.periods import (

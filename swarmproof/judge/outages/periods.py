@@ -10,7 +10,7 @@ from swarmproof.core.intervals import joined
 from swarmproof.core.yielding import interruptible
 from swarmproof.judge.outages.availability import GAP_S, HANGS_S, STALLED_S, Availability, Sign, count_of
 from swarmproof.judge.outages.baseline import BY_CHANCE, LUCK
-from swarmproof.judge.outages.decision.doubts import Doubt
+from swarmproof.judge.outages.doubts import Doubt
 from swarmproof.records.measurements.bursts import Ending
 from swarmproof.records.measurements.generator_stalls import Stalls
 

@@ -18,8 +18,8 @@ from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.judge.outages.availability import Availability
 from swarmproof.judge.outages.baseline import Counts
 from swarmproof.judge.outages.decision.background_errors import are_background
-from swarmproof.judge.outages.decision.doubts import Doubt, DoubtKind
 from swarmproof.judge.outages.detection import MISSING_REQUESTS, ON_START_REQUESTS, RELAPSE_S
+from swarmproof.judge.outages.doubts import Doubt, DoubtKind
 from swarmproof.judge.outages.periods import MIN_FAILURES, SILENT, Incident
 from swarmproof.judge.outages.subjects import Requests
 from swarmproof.records.measurements.evidence import CONNECTS, USERS_ASLEEP, USERS_ENDED, USERS_QUIET, USERS_STARTED

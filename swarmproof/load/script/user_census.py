@@ -1,7 +1,7 @@
 """Records this process's part of the account of the load: its users over time, their tasks, and how they ended.
 
 The counts for each user class travel with the latencies, so they survive a kill and add up across workers. The master
-also keeps Locust's count for each worker, which does not depend on our records. `judge.checks.load` reads both.
+also keeps Locust's count for each worker, which does not depend on our records. `judge.checks.delivery` reads both.
 """
 
 import sys

@@ -9,7 +9,7 @@ from functools import partial
 from statistics import fmean
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from swarmproof.judge.checks.performance.query_limits import Period
+from swarmproof.judge.checks.performance.query_periods import Period
 from swarmproof.judge.checks.performance.thresholds import query_period
 from swarmproof.judge.limit_language.limits import BEFORE, DURING, PHASES, Limit, stored_limits
 from swarmproof.judge.limit_language.query_names import query_named

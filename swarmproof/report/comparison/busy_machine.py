@@ -4,7 +4,7 @@ from statistics import median
 from typing import Final
 
 from swarmproof.core.units import US_PER_S
-from swarmproof.judge.checks.load.lateness import large_lateness
+from swarmproof.judge.checks.delivery.lateness import large_lateness
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.traffic import host_and_port, is_loopback_host
 

@@ -5,6 +5,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from swarmproof.core.exit_codes import EXIT_THRESHOLD, EXIT_VALID
+from swarmproof.judge.checks.delivery.undelivered import empty_arrivals_for
 from swarmproof.judge.checks.performance.doubts import (
     Caller,
     Cause,
@@ -17,7 +18,6 @@ from swarmproof.judge.checks.performance.doubts import (
 )
 from swarmproof.judge.checks.performance.doubts import Outcome as Standing
 from swarmproof.judge.checks.performance.evidence import WHY_MISSING, missing_values
-from swarmproof.judge.checks.performance.undelivered import empty_arrivals_for
 from swarmproof.judge.kinds import FAILED_REQUESTS
 from swarmproof.judge.limit_language.limit_names import find_metric, find_request, hanging_blocks_text, names_of_load
 from swarmproof.judge.limit_language.statistics import FAIL_RATIO

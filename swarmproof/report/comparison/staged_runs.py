@@ -5,10 +5,10 @@ from dataclasses import replace
 
 from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.checks.delivery.undelivered import empty_arrivals_for
 from swarmproof.judge.checks.performance.doubts import Caller, Cause, OfLimit, OfLoad, decide
 from swarmproof.judge.checks.performance.doubts import Outcome as Standing
 from swarmproof.judge.checks.performance.measuring import Samples
-from swarmproof.judge.checks.performance.undelivered import empty_arrivals_for
 from swarmproof.judge.limit_language.limits import Limit, Result
 from swarmproof.judge.limit_language.selectors import is_each, limit_on, store_for
 from swarmproof.judge.limit_language.stages import locate, staged_selector

@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from swarmproof.judge.checks.load.lag import long_stalls
+from swarmproof.judge.checks.delivery.lag import long_stalls
 from swarmproof.judge.checks.performance.stalled_limits import Delays, without_delays
 from swarmproof.judge.limit_language.limit_names import find_metric
 from swarmproof.judge.limit_language.limits import Limit

@@ -3,9 +3,9 @@
 from collections.abc import Callable
 from typing import Any
 
-from swarmproof.judge.checks.load.lag import MAX_THROTTLED_SHARE, long_stalls, was_bottleneck, was_held_up
-from swarmproof.judge.checks.load.lateness import large_lateness
-from swarmproof.judge.checks.load.sizing import UTILIZATION
+from swarmproof.judge.checks.delivery.lag import MAX_THROTTLED_SHARE, long_stalls, was_bottleneck, was_held_up
+from swarmproof.judge.checks.delivery.lateness import large_lateness
+from swarmproof.judge.checks.delivery.sizing import UTILIZATION
 from swarmproof.judge.stall_discount import possible_timeouts
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.offered import TASKS

@@ -6,15 +6,15 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from swarmproof.core.listing import name_some
-from swarmproof.judge.checks.load.account import (
+from swarmproof.judge.checks.delivery.account import (
     ClassLoad,
     WorkerLoad,
     classes_of,
     workers_of,
 )
+from swarmproof.judge.checks.delivery.deviations import MAX_MISSING_SHARE
+from swarmproof.judge.checks.delivery.nodes import nodes_of
 from swarmproof.judge.checks.load.connections import connection_figures, describe_connections
-from swarmproof.judge.checks.load.deviations import MAX_MISSING_SHARE
-from swarmproof.judge.checks.load.nodes import nodes_of
 from swarmproof.judge.checks.load.summary import describe_load, describe_queue
 from swarmproof.judge.holding import combined, holding_classes
 from swarmproof.records.loads.profile import TASKS

@@ -8,8 +8,8 @@ from swarmproof.core.listing import name_some
 from swarmproof.core.message import SEE_EXAMPLES, SERVER_LOG, see_failures
 from swarmproof.core.portable import system
 from swarmproof.judge.answers import Decision, Finding, Value
+from swarmproof.judge.checks.delivery.sizing import size_load
 from swarmproof.judge.checks.generator import remedy_for_lag
-from swarmproof.judge.checks.load.sizing import size_load
 from swarmproof.judge.checks.observations import failures_of
 from swarmproof.judge.kinds import DROPPED_CONNECTION, FAILED_REQUESTS, OUTAGE
 from swarmproof.judge.kinds.table import kind_of_observation

@@ -8,8 +8,8 @@ from typing import Any
 from pydantic import TypeAdapter
 
 from swarmproof.core.redaction import redact
-from swarmproof.judge.checks.load.account import ClassLoad, classes_of
-from swarmproof.judge.checks.load.schedules import schedule_figures
+from swarmproof.judge.checks.delivery.account import ClassLoad, classes_of
+from swarmproof.judge.checks.delivery.schedules import schedule_figures
 from swarmproof.records.breakdown.table import StageRow
 from swarmproof.records.measurements.latency import Summary
 from swarmproof.records.measurements.metric_store import MetricInfo

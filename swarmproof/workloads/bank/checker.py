@@ -8,7 +8,6 @@ from swarmproof.core.portable import system
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checker import Asked, Checker
 from swarmproof.judge.counterexamples.losses import OVERWRITTEN
-from swarmproof.judge.data.loss_checks import add_durability
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.foreign.independent import with_keys_unpacked
 from swarmproof.judge.foreign.models import (
@@ -21,6 +20,7 @@ from swarmproof.judge.transactions.contention import with_contention
 from swarmproof.judge.verdict import plural
 from swarmproof.records.histories.operations import OK, HistoryError
 from swarmproof.workloads.bank import losses as lost_transfers
+from swarmproof.workloads.loss_checks import add_durability
 
 #: What a bank can promise, from strong to weak.
 NO_DEBTS: Final = "no negative balances"

@@ -13,7 +13,6 @@ from typing import Any
 
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checker import Asked
-from swarmproof.judge.data.loss_checks import SessionlessChecker, assess_totals
 from swarmproof.judge.data.loss_counts import FinalReads, Losses, end_ns, fewest, last_acknowledged, masked_by
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.foreign.independent import with_keys_unpacked
@@ -24,6 +23,7 @@ from swarmproof.judge.models.answers import Assessor, as_said, by_key, rounding,
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.histories.operations import FAIL, OK, HistoryError
 from swarmproof.workloads.counter.exact_sums import doubtful_reads
+from swarmproof.workloads.loss_checks import SessionlessChecker, assess_totals
 
 
 def assess(

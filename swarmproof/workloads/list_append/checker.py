@@ -9,7 +9,6 @@ import numpy as np
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checker import Asked, Checker, examined_of, results_of, with_examined
 from swarmproof.judge.claims import NO_LOST_WRITES
-from swarmproof.judge.data.loss_checks import assess_losses
 from swarmproof.judge.data.loss_counts import NAME as DURABILITY
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.foreign.events import Event
@@ -25,6 +24,7 @@ from swarmproof.judge.transactions.isolation import judge_transactions
 from swarmproof.judge.verdict import UNKNOWN
 from swarmproof.records.histories.operations import OK
 from swarmproof.workloads.list_append import losses as lost_appends
+from swarmproof.workloads.loss_checks import assess_losses
 
 
 class ListAppendChecker(Checker):

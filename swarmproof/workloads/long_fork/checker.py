@@ -13,7 +13,6 @@ from typing import Any
 
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checker import Asked, Checker
-from swarmproof.judge.data.loss_checks import add_durability
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.foreign.models import (
     has_steps,
@@ -24,6 +23,7 @@ from swarmproof.judge.models.answers import Assessor, assess_each_key
 from swarmproof.judge.transactions.contention import with_contention
 from swarmproof.judge.verdict import plural
 from swarmproof.records.histories.operations import FAIL, OK, HistoryError
+from swarmproof.workloads.loss_checks import add_durability
 from swarmproof.workloads.registers import losses as lost_registers
 
 

@@ -16,7 +16,6 @@ from typing import Any, Final
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checker import Asked, Checker
 from swarmproof.judge.claims import LINEARIZABLE, NO_LOST_WRITES
-from swarmproof.judge.data.loss_checks import with_loss_counts
 from swarmproof.judge.data.loss_counts import Losses, end_ns
 from swarmproof.judge.foreign.error_names import EMPTY, error_name
 from swarmproof.judge.foreign.events import LARGEST, Event, mixed
@@ -24,6 +23,7 @@ from swarmproof.judge.foreign.independent import with_keys_unpacked
 from swarmproof.judge.models.answers import Assessor, assess_each_key, by_key
 from swarmproof.judge.verdict import INVALID, VALID, grouped, plural
 from swarmproof.records.histories.operations import FAIL, INFO, OK, HistoryError
+from swarmproof.workloads.loss_checks import with_loss_counts
 from swarmproof.workloads.queue import RECEIVES
 from swarmproof.workloads.sets.checker import element
 

@@ -7,7 +7,6 @@ from typing import Any
 
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checker import Asked, Checker
-from swarmproof.judge.data.loss_checks import add_durability
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.foreign.models import (
     has_mixed_transactions,
@@ -17,6 +16,7 @@ from swarmproof.judge.foreign.models import (
 from swarmproof.judge.transactions import check as isolation
 from swarmproof.judge.transactions.isolation import judge_registers
 from swarmproof.records.histories.operations import HistoryError
+from swarmproof.workloads.loss_checks import add_durability
 from swarmproof.workloads.registers import losses as lost_registers
 
 

@@ -14,7 +14,6 @@ from typing import Any, Final
 from swarmproof.core.listing import and_more
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checker import Asked
-from swarmproof.judge.data.loss_checks import SessionlessChecker, assess_totals
 from swarmproof.judge.data.loss_counts import FinalReads, Losses, end_ns, last_acknowledged
 from swarmproof.judge.foreign.events import Event, is_pair, mixed
 from swarmproof.judge.foreign.models import (
@@ -24,6 +23,7 @@ from swarmproof.judge.models.answers import Assessor, with_keys
 from swarmproof.judge.verdict import plural
 from swarmproof.records.histories.operations import FAIL, OK, HistoryError
 from swarmproof.records.storage.values import Distinct, canonical
+from swarmproof.workloads.loss_checks import SessionlessChecker, assess_totals
 
 _ADD_ONCE: Final = "add each element only once, for example from self.client.new_id()"
 

@@ -4,7 +4,7 @@ from collections import Counter
 
 import pytest
 
-from swarmproof.judge.checks.load.balance import Gap
+from swarmproof.judge.checks.delivery.balance import Gap
 from swarmproof.judge.kinds import COUNTS_DIFFER
 from swarmproof.records.measurements.latency import LatencyStore
 from tests.end_to_end.planted.sweep import HERE

@@ -14,7 +14,8 @@ import pytest
 from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.judge.checks.performance import doubts, thresholds
 from swarmproof.judge.checks.performance.doubts import hung_requests
-from swarmproof.judge.checks.performance.query_limits import Period, evaluate_query
+from swarmproof.judge.checks.performance.query_limits import evaluate_query
+from swarmproof.judge.checks.performance.query_periods import Period
 from swarmproof.judge.limit_language.limits import read_limit, split_limit, split_limits
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.report.comparison.gate import KEPT, judge_changes, read_change

@@ -7,7 +7,7 @@ from unittest import mock
 import pytest
 
 from swarmproof.judge import judge
-from swarmproof.judge.checks.load.lag import MAX_HUB_LAG_S
+from swarmproof.judge.checks.delivery.lag import MAX_HUB_LAG_S
 from swarmproof.records.measurements import violations as kinds
 from swarmproof.records.measurements.evidence import Evidence, Place
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyLog, LatencyRecorder

@@ -11,7 +11,7 @@ import pytest
 import typer
 
 from swarmproof.commands.cli import app
-from swarmproof.judge.checks.load.sizing import Sizing, advice_on_processes
+from swarmproof.judge.checks.delivery.sizing import Sizing, advice_on_processes
 from swarmproof.judge.kinds.spelling import OPTIONS, spell_options
 from swarmproof.records.run.invocation import Way
 from swarmproof.records.run.observations import tolerate_options

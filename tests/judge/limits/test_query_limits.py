@@ -6,7 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from swarmproof.judge.checks.performance.query_limits import Period, evaluate_query
+from swarmproof.judge.checks.performance.query_limits import evaluate_query
+from swarmproof.judge.checks.performance.query_periods import Period
 from swarmproof.judge.limit_language.limits import Stretch, read_limit, split_limit
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.metrics import METRIC

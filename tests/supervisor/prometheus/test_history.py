@@ -11,7 +11,8 @@ from urllib.parse import parse_qsl, urlsplit
 
 import pytest
 
-from swarmproof.judge.checks.performance.query_limits import Period, evaluate_query
+from swarmproof.judge.checks.performance.query_limits import evaluate_query
+from swarmproof.judge.checks.performance.query_periods import Period
 from swarmproof.judge.limit_language.limits import read_limit, split_limit
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.supervisor.plan.prometheus_table import PrometheusTable

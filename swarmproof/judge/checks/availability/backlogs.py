@@ -8,13 +8,13 @@ from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks.accounting import Accounting
 from swarmproof.judge.checks.availability import liveness
 from swarmproof.judge.checks.availability.outages import late_recovery
 from swarmproof.judge.checks.availability.recovery_time import Recovery
 from swarmproof.judge.data.backlogs import Backlog, Course, delay_text
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds import LATE_RECOVERY, NO_RECOVERY, UNPROVEN_RECOVERY
-from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.verdict import VALID
 from swarmproof.records.histories.ledgers import LATE_ENTRIES
 from swarmproof.records.run.observations import Observation, tolerate_options

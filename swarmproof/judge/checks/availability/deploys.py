@@ -7,9 +7,9 @@ from swarmproof.core.listing import name_some
 from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks.accounting import Accounting
 from swarmproof.judge.checks.availability.targets import shared_targets
 from swarmproof.judge.kinds import NO_RECOVERY
-from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.outages.periods import MIN_FAILURES
 from swarmproof.judge.traffic.reach import Reach, Reached
 from swarmproof.records.measurements.latency import LatencyStore

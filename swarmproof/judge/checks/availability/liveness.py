@@ -13,6 +13,7 @@ from swarmproof.core.listing import name_some
 from swarmproof.core.message import SEE_REQUESTS
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks.accounting import Accounting
 from swarmproof.judge.checks.availability import unplanned_outages
 from swarmproof.judge.checks.availability.fault_words import end_in_words, fault_title
 from swarmproof.judge.checks.availability.longer_runs import work_beyond_deadline
@@ -27,7 +28,6 @@ from swarmproof.judge.checks.availability.write_recovery import WriteRecovery, r
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.holding import only_holds
 from swarmproof.judge.kinds import LATE_RECOVERY, NO_FAILOVER, UNPROVEN_RECOVERY
-from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.observations.rulings import attributed
 from swarmproof.judge.outages.affected import WITH_HISTORY
 from swarmproof.judge.outages.decision.rule import State

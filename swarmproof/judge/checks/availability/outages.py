@@ -7,6 +7,7 @@ from typing import Final
 from swarmproof.core.message import LOWER_LOAD, SEE_EXAMPLES, Message
 from swarmproof.core.units import to_ns
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks.accounting import Accounting
 from swarmproof.judge.checks.availability.fault_words import end_in_words
 from swarmproof.judge.checks.availability.longer_runs import how_to_decide, rounded_up, run_until, work_beyond_deadline
 from swarmproof.judge.checks.availability.symptoms import REFUSED, are_overloaded, are_rejected, names_of, symptom_of
@@ -22,7 +23,6 @@ from swarmproof.judge.kinds import (
     OUTAGE,
     UNPROVEN_RECOVERY,
 )
-from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.outages.decision.rule import Reason, State
 from swarmproof.judge.outages.detection import Impact, Outage
 from swarmproof.judge.outages.ending import LATE_WATCH_S

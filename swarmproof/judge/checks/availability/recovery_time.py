@@ -12,7 +12,7 @@ from swarmproof.judge.checks.availability.open_breakers import refusing_periods
 from swarmproof.judge.checks.availability.reconnections import reconnections
 from swarmproof.judge.checks.availability.unplanned_outages import describe_incident, script_cause_of
 from swarmproof.judge.checks.availability.unserved_users import awaited_pushes, never_served
-from swarmproof.judge.checks.performance.untimed import describe_unconfirmed, longest_unconfirmed_s
+from swarmproof.judge.checks.delivery.untimed import describe_unconfirmed, longest_unconfirmed_s
 from swarmproof.judge.holding import only_holds
 from swarmproof.judge.outages.affected import Clients
 from swarmproof.judge.outages.availability import HANGS_S

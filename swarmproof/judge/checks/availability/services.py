@@ -13,10 +13,10 @@ from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks.accounting import Accounting
 from swarmproof.judge.checks.availability.fault_words import end_of
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds.table import kind_of_observation
-from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.questions import NOTED
 from swarmproof.judge.verdict import VALID
 from swarmproof.records.run import old_texts

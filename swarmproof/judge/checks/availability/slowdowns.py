@@ -15,7 +15,7 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability.fault_words import end_in_words
 from swarmproof.judge.checks.availability.longer_runs import how_to_decide
 from swarmproof.judge.checks.availability.outages import late_recovery
-from swarmproof.judge.checks.load.empty_feeds import empty_feeds
+from swarmproof.judge.checks.delivery.empty_feeds import empty_feeds
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds import LASTING_SLOWDOWN, OPEN_SLOWDOWN
 from swarmproof.judge.limit_language.limits import Limit, Result

@@ -10,8 +10,8 @@ from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks.load.deviations import MAX_MISSING_SHARE
-from swarmproof.judge.checks.load.empty_feeds import empty_feeds
+from swarmproof.judge.checks.delivery.deviations import MAX_MISSING_SHARE
+from swarmproof.judge.checks.delivery.empty_feeds import empty_feeds
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.verdict import UNKNOWN
 from swarmproof.records.loads.demand import amount

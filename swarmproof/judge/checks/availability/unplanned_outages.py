@@ -8,6 +8,7 @@ from typing import Any, Final
 from swarmproof.core.message import LOWER_LOAD, SEE_EXAMPLES, Message
 from swarmproof.core.units import to_ns
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks.accounting import Accounting
 from swarmproof.judge.checks.availability.longer_runs import run_until
 from swarmproof.judge.checks.availability.symptoms import are_overloaded, are_rejected, names_of, symptom_of
 from swarmproof.judge.kinds import (
@@ -17,7 +18,6 @@ from swarmproof.judge.kinds import (
     OUTAGE,
     SILENCE,
 )
-from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.outages.charts import MAX_PERIODS
 from swarmproof.judge.outages.detection import RELAPSE_S
 from swarmproof.judge.outages.periods import FAILED, HUNG, IDLE, STALLED, Incident

@@ -14,6 +14,7 @@ import numpy as np
 from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks.accounting import Accounting
 from swarmproof.judge.checks.availability.fault_words import end_in_words, end_of
 from swarmproof.judge.checks.availability.longer_runs import how_to_decide
 from swarmproof.judge.checks.availability.outages import late_recovery
@@ -21,7 +22,6 @@ from swarmproof.judge.checks.availability.recovery_findings import LIVENESS, obs
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.history import NEVER, STATUS_OK, Bools, Ints
 from swarmproof.judge.kinds import LATE_RECOVERY, NO_RECOVERY, OPEN_OUTAGE, UNPROVEN_RECOVERY
-from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.outages.detection import MISSING_REQUESTS, ON_START_REQUESTS, RELAPSE_S
 from swarmproof.judge.questions import FAILING
 from swarmproof.judge.stall_discount import REPEAT_WITHOUT_STALLS

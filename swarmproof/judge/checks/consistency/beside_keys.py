@@ -8,15 +8,16 @@ from swarmproof.core.registry import PluginError
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.checker import Asked, Checker, checker_of, results_of_events, results_of_run
+from swarmproof.judge.checks.accounting import Accounting
 from swarmproof.judge.checks.availability.backlogs import without_backlog
-from swarmproof.judge.checks.load.nodes import advice_for_failing_nodes
+from swarmproof.judge.checks.delivery.nodes import advice_for_failing_nodes
+from swarmproof.judge.checks.gaps import with_other_writers, with_replaced_replies
 from swarmproof.judge.claims import KEYS, NO_LOST_WRITES, claim_for
 from swarmproof.judge.counterexamples.store_terms import explain_behind_application, explain_gone, explain_transactions
 from swarmproof.judge.finding import Finding
-from swarmproof.judge.gaps import with_lost_workers, with_other_writers, with_replaced_replies
 from swarmproof.judge.kinds import FAILED_CHECKER, UNREAD_DATA
 from swarmproof.judge.kinds.table import kind_of_check
-from swarmproof.judge.observations.accounting import Accounting
+from swarmproof.judge.lost_workers import with_lost_workers
 from swarmproof.judge.verdict import INVALID, UNKNOWN, plural
 from swarmproof.judge.weighing import doubt_pass
 from swarmproof.records.histories.ledgers import LEDGER, STALLED_LEDGER

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from swarmproof.core.listing import name_some
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks.accounting import Accounting
 from swarmproof.judge.checks.performance.thresholds import limited_failures
 from swarmproof.judge.kinds import FAILED_REQUESTS
-from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.outages.detection import ON_START_REQUESTS, RELAPSE_S
 from swarmproof.records.measurements.evidence import ITERATIONS_DONE, QUITS
 from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyStore

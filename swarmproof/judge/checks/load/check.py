@@ -10,23 +10,24 @@ from swarmproof.core.message import SEE_EXAMPLES
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks.load.account import (
+from swarmproof.judge.checks.accounting import Accounting
+from swarmproof.judge.checks.delivery.account import (
     ClassLoad,
     WorkerLoad,
     classes_of,
     peak_users,
     workers_of,
 )
-from swarmproof.judge.checks.load.balance import observations_of_counts, withheld_responses
+from swarmproof.judge.checks.delivery.balance import observations_of_counts, withheld_responses
+from swarmproof.judge.checks.delivery.deviations import MAX_MISSING_SHARE, Deviation, user_deviations
+from swarmproof.judge.checks.delivery.empty_feeds import empty_feeds, remedy_for_feeds
+from swarmproof.judge.checks.delivery.nodes import Nodes
+from swarmproof.judge.checks.delivery.queues import observations_of_queues
+from swarmproof.judge.checks.delivery.schedules import observations_of_schedules, schedule_figures
 from swarmproof.judge.checks.load.connections import connection_figures, observations_of_connections
-from swarmproof.judge.checks.load.deviations import MAX_MISSING_SHARE, Deviation, user_deviations
 from swarmproof.judge.checks.load.early_ends import observations_of_load
-from swarmproof.judge.checks.load.empty_feeds import empty_feeds, remedy_for_feeds
 from swarmproof.judge.checks.load.failed_load import FailedLoad
-from swarmproof.judge.checks.load.nodes import Nodes
-from swarmproof.judge.checks.load.queues import observations_of_queues
 from swarmproof.judge.checks.load.redirects import unreached_pages
-from swarmproof.judge.checks.load.schedules import observations_of_schedules, schedule_figures
 from swarmproof.judge.checks.load.summary import describe_load
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds import (
@@ -37,7 +38,6 @@ from swarmproof.judge.kinds import (
     UNEVEN_LOAD,
     UNRUNNABLE_TASK,
 )
-from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.verdict import VALID, Examined, grouped, plural
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.load_account import BETWEEN_TASKS, EndCause, UserEnd

@@ -6,9 +6,9 @@ from typing import Final
 from swarmproof.core.listing import name_some
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks.delivery.untimed import describe_unconfirmed, longest_unconfirmed_s
 from swarmproof.judge.checks.load.aborts import error_before_end
 from swarmproof.judge.checks.performance.evidence import blocked_text
-from swarmproof.judge.checks.performance.untimed import describe_unconfirmed, longest_unconfirmed_s
 from swarmproof.judge.kinds import UNFINISHED_TOLERANCE, UNFINISHED_WORK
 from swarmproof.judge.verdict import plural
 from swarmproof.records.loads.outcome import Ending

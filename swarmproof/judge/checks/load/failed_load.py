@@ -11,7 +11,8 @@ from swarmproof.core.message import LOWER_LOAD, SEE_EXAMPLES, SEE_REQUESTS, SERV
 from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks.load.account import ClassLoad, classes_of, workers_of
+from swarmproof.judge.checks.accounting import Accounting
+from swarmproof.judge.checks.delivery.account import ClassLoad, classes_of, workers_of
 from swarmproof.judge.checks.load.routes import REPEATED, failed_routes
 from swarmproof.judge.checks.performance.default_limit.advice import tolerating_options
 from swarmproof.judge.checks.performance.thresholds import (
@@ -30,7 +31,6 @@ from swarmproof.judge.kinds import (
     OVERLOAD,
     UNANSWERED_REQUESTS,
 )
-from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.outages.detection import RELAPSE_S
 from swarmproof.judge.outages.reconnects import is_overloaded
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR

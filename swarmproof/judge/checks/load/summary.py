@@ -3,8 +3,8 @@
 from collections.abc import Iterator, Sequence
 
 from swarmproof.core.listing import name_some
-from swarmproof.judge.checks.load.account import ClassLoad, WorkerLoad, peak_users
-from swarmproof.judge.checks.load.deviations import (
+from swarmproof.judge.checks.delivery.account import ClassLoad, WorkerLoad, peak_users
+from swarmproof.judge.checks.delivery.deviations import (
     MAX_MISSING_SHARE,
     surplus_arrivals,
     user_deviations,

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 from swarmproof.core.listing import name_some
 from swarmproof.core.message import LOOK_UP_SLOW, LOWER_LOAD, SERVER_LOG, Message, see_failures
 from swarmproof.core.units import US_PER_S
-from swarmproof.judge.checks.load.empty_feeds import empty_feeds
-from swarmproof.judge.checks.load.lag import was_bottleneck
+from swarmproof.judge.checks.delivery.empty_feeds import empty_feeds
+from swarmproof.judge.checks.delivery.lag import was_bottleneck
 from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.limit_language import limit_names as names
 from swarmproof.judge.limit_language import selectors

@@ -18,7 +18,7 @@ from swarmproof.judge.wording import grouped, plural
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.load_kinds import RESENT_REQUEST
 from swarmproof.records.run.observations import Observation
-lazy from swarmproof.judge.observations.accounting import Accounting
+lazy from swarmproof.judge.checks.accounting import Accounting
 
 if TYPE_CHECKING:
     from swarmproof.judge.case import Case

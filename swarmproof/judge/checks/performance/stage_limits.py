@@ -12,7 +12,7 @@ import numpy as np
 
 from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S, US_PER_S
-from swarmproof.judge.checks.load.deviations import MAX_MISSING_SHARE
+from swarmproof.judge.checks.delivery.deviations import MAX_MISSING_SHARE
 from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.checks.performance.stalled_limits import times_in
 from swarmproof.judge.limit_language.limits import Limit

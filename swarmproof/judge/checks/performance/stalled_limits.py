@@ -12,7 +12,7 @@ import numpy as np
 from swarmproof.core.message import Message
 from swarmproof.core.units import US_PER_S
 from swarmproof.core.yielding import interruptible
-from swarmproof.judge.checks.performance.lateness_discount import REPEAT_ON_TIME, LatenessDiscount, includes_reading
+from swarmproof.judge.checks.delivery.lateness_discount import REPEAT_ON_TIME, LatenessDiscount, includes_reading
 from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.stall_discount import REPEAT_WITHOUT_STALLS, StallDiscount, backlog_seconds, possible_timeouts
 from swarmproof.records.measurements.evidence import CallFailure

@@ -19,15 +19,16 @@ from swarmproof.core.lookups import lookup, reading_once
 from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.assessment import Assessment
+from swarmproof.judge.checks.delivery.undelivered import EmptyArrivals, empty_arrivals
 from swarmproof.judge.checks.performance.doubts import Caller, Cause, OfLimit, OfLoad, Outcome, decide
 from swarmproof.judge.checks.performance.each_name import result_of_each
 from swarmproof.judge.checks.performance.measuring import why_inapplicable
 from swarmproof.judge.checks.performance.memory_limits import evaluate_memory
-from swarmproof.judge.checks.performance.query_limits import Period, evaluate_query
+from swarmproof.judge.checks.performance.query_limits import evaluate_query
+from swarmproof.judge.checks.performance.query_periods import Period
 from swarmproof.judge.checks.performance.remarks import step_for_slow_requests
 from swarmproof.judge.checks.performance.resend_limit import evaluate_resends
 from swarmproof.judge.checks.performance.sample_limits import result_of_samples
-from swarmproof.judge.checks.performance.undelivered import EmptyArrivals, empty_arrivals
 from swarmproof.judge.checks.performance.without_faults import limits_by_class, result_without_faults
 from swarmproof.judge.finding import Finding, summarize
 from swarmproof.judge.kinds import FAILURE_LIMIT, RECOVERY_LIMIT, WEAK_THRESHOLD
@@ -46,7 +47,7 @@ from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run.span import Span
 from swarmproof.records.service.failure_places import TaskFailure
-lazy from swarmproof.judge.checks.load.schedules import why_throttled
+lazy from swarmproof.judge.checks.delivery.schedules import why_throttled
 lazy from swarmproof.judge.checks.performance.default_limit.evaluation import evaluate_default
 lazy from swarmproof.judge.checks.performance.recovery_limit import evaluate_recovery
 lazy from swarmproof.judge.traffic.dependence import USE_ALL_NODES, faults_without_failover

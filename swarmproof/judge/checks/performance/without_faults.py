@@ -11,7 +11,7 @@ from swarmproof.judge.limit_language.limits import Limit, Result
 from swarmproof.judge.limit_language.selector_syntax import Selector
 from swarmproof.records.measurements.latency import FAILED, UNKNOWN
 from swarmproof.records.measurements.load_account import ClassAccount
-lazy from swarmproof.judge.observations.accounting import Accounting
+lazy from swarmproof.judge.checks.accounting import Accounting
 
 if TYPE_CHECKING:
     from swarmproof.judge.case import Case

@@ -13,7 +13,7 @@ import gevent
 from gevent.pool import Group
 
 from swarmproof.core.units import NS_PER_S, NS_PER_US
-from swarmproof.judge.checks.load.lag import MAX_THROTTLED_SHARE, REMEDY_IF_HELD_UP, was_bottleneck, was_held_up
+from swarmproof.judge.checks.delivery.lag import MAX_THROTTLED_SHARE, REMEDY_IF_HELD_UP, was_bottleneck, was_held_up
 from swarmproof.load.process.measuring.throttling import throttled_s
 from swarmproof.load.script.blocking_calls import BlockingCalls
 from swarmproof.load.startup.jobs import POD_VARIABLE

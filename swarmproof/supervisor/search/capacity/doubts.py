@@ -6,10 +6,10 @@ from functools import cached_property
 from typing import Final
 
 from swarmproof.core.message import Message
+from swarmproof.judge.checks.delivery.undelivered import EmptyArrivals, empty_arrivals
 from swarmproof.judge.checks.performance.doubts import Caller, Cause, OfLoad, OfNames, OfSamples, Outcome, decide
 from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.checks.performance.stalled_limits import Delays
-from swarmproof.judge.checks.performance.undelivered import EmptyArrivals, empty_arrivals
 from swarmproof.judge.limit_language.limits import Limit, Result
 from swarmproof.judge.limit_language.selectors import expanded, is_each, limit_on, limits_by_name
 from swarmproof.report.contents import Contents

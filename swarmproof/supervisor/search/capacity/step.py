@@ -7,8 +7,8 @@ from typing import Any, Final
 
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_UNKNOWN
 from swarmproof.core.lookups import reading_once
-from swarmproof.judge.checks.load.empty_feeds import empty_feeds
-from swarmproof.judge.checks.load.lag import MAX_THROTTLED_SHARE, was_bottleneck
+from swarmproof.judge.checks.delivery.empty_feeds import empty_feeds
+from swarmproof.judge.checks.delivery.lag import MAX_THROTTLED_SHARE, was_bottleneck
 from swarmproof.judge.checks.performance.measuring import why_inapplicable
 from swarmproof.judge.checks.performance.stalled_limits import Delays
 from swarmproof.judge.limit_language.statistics import MIN

@@ -8,7 +8,7 @@ import numpy as np
 from swarmproof.core.message import Message
 from swarmproof.judge.checker import Asked
 from swarmproof.judge.foreign.events import LARGEST
-from swarmproof.judge.gaps import NEEDS_ALL_WORKERS
+from swarmproof.judge.lost_workers import NEEDS_ALL_WORKERS
 from swarmproof.judge.run_events import Ints
 from swarmproof.judge.verdict import plural
 from swarmproof.records.histories.entry_values import WHOLE, label_of

@@ -2,8 +2,8 @@
 
 import pytest
 
+from swarmproof.judge.checks.accounting import Accounting
 from swarmproof.judge.checks.load.early_ends import observations_of_load
-from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.records.measurements.evidence import ITERATIONS_DONE, QUITS
 from tests.judge.outages.test_impact import Load, between
 

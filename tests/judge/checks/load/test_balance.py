@@ -2,8 +2,8 @@
 
 import pytest
 
+from swarmproof.judge.checks.delivery.balance import Gap
 from swarmproof.judge.checks.load import check as load_check
-from swarmproof.judge.checks.load.balance import Gap
 from swarmproof.judge.judging import verdict_of
 from swarmproof.judge.kinds import COUNTS_DIFFER
 from swarmproof.records.measurements.evidence import Place

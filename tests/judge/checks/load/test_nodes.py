@@ -6,8 +6,8 @@ import pytest
 
 from swarmproof.judge.answers import Value
 from swarmproof.judge.checks.availability import liveness
-from swarmproof.judge.checks.load.account import classes_of
-from swarmproof.judge.checks.load.nodes import Nodes
+from swarmproof.judge.checks.delivery.account import classes_of
+from swarmproof.judge.checks.delivery.nodes import Nodes
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.judging import verdict_of
 from swarmproof.judge.outages.recovery import RecoveryTime

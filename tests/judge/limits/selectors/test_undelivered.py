@@ -4,9 +4,9 @@ import pytest
 
 from swarmproof.judge import kinds
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks.load.schedules import observations_of_schedules
+from swarmproof.judge.checks.delivery.schedules import observations_of_schedules
+from swarmproof.judge.checks.delivery.undelivered import empty_arrivals
 from swarmproof.judge.checks.performance import thresholds
-from swarmproof.judge.checks.performance.undelivered import empty_arrivals
 from swarmproof.judge.history import read_history
 from swarmproof.judge.limit_language.limits import split_limits
 from swarmproof.judge.limit_language.statistics import statistic_named

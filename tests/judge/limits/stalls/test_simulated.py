@@ -8,7 +8,7 @@ import pytest
 from swarmproof.judge.answers import decide
 from swarmproof.judge.checks import generator
 from swarmproof.judge.checks.availability.recovery_time import recovery_of
-from swarmproof.judge.checks.load.lag import was_bottleneck
+from swarmproof.judge.checks.delivery.lag import was_bottleneck
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.limit_language.limits import limit_table, split_limit
 from swarmproof.judge.limit_language.statistics import statistic_named

@@ -2,10 +2,10 @@
 
 import pytest
 
+from swarmproof.judge.checks.accounting import Accounting
 from swarmproof.judge.checks.user_code import assess
 from swarmproof.judge.judging import verdict_of
 from swarmproof.judge.kinds import FAILED_NAME
-from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.outages.baseline import Counts
 from swarmproof.judge.outages.decision.background_errors import are_background, were_rejected
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID

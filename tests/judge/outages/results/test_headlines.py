@@ -4,8 +4,8 @@ import pytest
 
 from swarmproof.core.message import SEE_REQUESTS
 from swarmproof.judge import INVALID, UNKNOWN, VALID, kinds
-from swarmproof.judge.outages.decision.doubts import Doubt, DoubtKind
 from swarmproof.judge.outages.decision.rule import State
+from swarmproof.judge.outages.doubts import Doubt, DoubtKind
 from swarmproof.judge.outages.periods import FAILED, TOO_RARE
 from swarmproof.judge.outages.reconnects import Omission, ScriptCause
 from swarmproof.judge.outages.recovery import SlowdownDoubt, UserRecovery

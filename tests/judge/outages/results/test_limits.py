@@ -11,8 +11,8 @@ from swarmproof.judge.checks.availability.recovery_time import (
     stall_in_recovery,
     why_script_may_miss,
 )
-from swarmproof.judge.outages.decision.doubts import Doubt, DoubtKind
 from swarmproof.judge.outages.decision.rule import State
+from swarmproof.judge.outages.doubts import Doubt, DoubtKind
 from swarmproof.judge.outages.message_ages import bursts_without_ages, names_with_ages
 from swarmproof.judge.outages.periods import FAILED, HUNG, SILENT
 from swarmproof.judge.outages.reconnects import Omission, ScriptCause

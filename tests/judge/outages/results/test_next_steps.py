@@ -8,8 +8,8 @@ from swarmproof.core.message import SEE_EXAMPLES
 from swarmproof.judge import INVALID, UNKNOWN, VALID, kinds
 from swarmproof.judge.checks.availability.longer_runs import how_to_decide
 from swarmproof.judge.checks.availability.outages import of_impacts
-from swarmproof.judge.outages.decision.doubts import Doubt, DoubtKind
 from swarmproof.judge.outages.decision.rule import State
+from swarmproof.judge.outages.doubts import Doubt, DoubtKind
 from swarmproof.judge.outages.periods import SILENT, STALLED
 from swarmproof.judge.outages.reconnects import Omission, ScriptCause
 from swarmproof.judge.outages.recovery import SlowdownDoubt, UserRecovery

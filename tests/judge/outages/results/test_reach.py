@@ -1,11 +1,11 @@
 """A fault explains only what it can reach. Each class has its own reference server; the kill at 10 s ends at 12 s."""
 
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks.accounting import Accounting
 from swarmproof.judge.checks.availability.recovery_time import recoveries_of, recovery_of
 from swarmproof.judge.checks.observations import failed_requests
 from swarmproof.judge.history import read_history
 from swarmproof.judge.kinds import LASTING_OUTAGE, NO_RECOVERY, OUTAGE
-from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.outages.ending import awaited
 from swarmproof.records.examples.exchange import Exchange
 from swarmproof.records.examples.stored import Example

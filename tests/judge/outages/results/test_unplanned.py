@@ -5,7 +5,7 @@ import pytest
 from swarmproof.judge import kinds
 from swarmproof.judge.checks.availability import unplanned_outages
 from swarmproof.judge.outages.charts import MAX_PERIODS
-from swarmproof.judge.outages.decision.doubts import Doubt, DoubtKind
+from swarmproof.judge.outages.doubts import Doubt, DoubtKind
 from swarmproof.judge.outages.periods import HUNG, IDLE, SILENT, STALLED
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.load_kinds import NOT_RECONNECTED

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from swarmproof.judge.outages.baseline import BY_CHANCE, Counts
-from swarmproof.judge.outages.closing import Closing, lingering_until_s
+from swarmproof.judge.outages.gathering.closing import Closing, lingering_until_s
 from swarmproof.judge.outages.periods import HUNG, STALLED, TOO_RARE
 from swarmproof.judge.outages.subjects import ALL_NAMES
 from swarmproof.records.measurements.latency import FAILED

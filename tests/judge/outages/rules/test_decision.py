@@ -6,11 +6,11 @@ import re
 import pytest
 
 from swarmproof.judge.outages import detection
-from swarmproof.judge.outages.decision.doubts import Doubt, DoubtKind
 from swarmproof.judge.outages.decision.facts import Facts, LateFailures
-from swarmproof.judge.outages.decision.passes import add_outages
 from swarmproof.judge.outages.decision.rule import Reason, State, decide
 from swarmproof.judge.outages.detection import Outage
+from swarmproof.judge.outages.doubts import Doubt, DoubtKind
+from swarmproof.judge.outages.gathering.passes import add_outages
 from swarmproof.judge.outages.periods import SILENT
 from swarmproof.judge.outages.reconnects import Omission, ScriptCause
 from swarmproof.records.measurements.latency import FAILED, OK

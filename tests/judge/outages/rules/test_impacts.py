@@ -4,9 +4,9 @@ import math
 
 import pytest
 
-from swarmproof.judge.outages.decision.doubts import Doubt, DoubtKind
-from swarmproof.judge.outages.decision.passes import add_outages
 from swarmproof.judge.outages.decision.rule import State
+from swarmproof.judge.outages.doubts import Doubt, DoubtKind
+from swarmproof.judge.outages.gathering.passes import add_outages
 from swarmproof.judge.outages.impact import Outages
 from swarmproof.judge.outages.periods import STALLED
 from swarmproof.judge.outages.subjects import ALL_NAMES

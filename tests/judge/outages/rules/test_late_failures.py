@@ -4,10 +4,10 @@ from dataclasses import replace
 
 import pytest
 
-from swarmproof.judge.outages.closing import weigh_late_failures
 from swarmproof.judge.outages.decision.facts import Facts
 from swarmproof.judge.outages.decision.rule import State
 from swarmproof.judge.outages.detection import Outage
+from swarmproof.judge.outages.gathering.closing import weigh_late_failures
 from swarmproof.judge.outages.periods import HUNG
 from swarmproof.records.measurements.latency import FAILED, OK
 from tests.judge.outages.simulator.scenario import READ, WRITE

@@ -11,9 +11,9 @@ from unittest import mock
 from swarmproof.faults.scheduling.engine import FaultProgress
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks.accounting import Accounting
 from swarmproof.judge.checks.availability import backlogs
 from swarmproof.judge.checks.availability.recovery_time import Recovery
-from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.weighing import apply_rulings
 from swarmproof.records.histories.events import RecordedEvent
 from swarmproof.records.histories.ledgers import LEDGER, WRITE, Reading

@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import Self
 
 from swarmproof.judge.outages import periods
-from swarmproof.judge.outages.decision.doubts import Doubt, DoubtKind
+from swarmproof.judge.outages.doubts import Doubt, DoubtKind
 from swarmproof.judge.outages.impact import Outages, windows_of
 from swarmproof.judge.outages.subjects import Requests
 from swarmproof.records.loads.resolution import DeclaredClass, LoadOptions, resolve

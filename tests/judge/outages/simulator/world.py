@@ -8,9 +8,9 @@ from typing import Any, Self
 
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks.accounting import Accounting
 from swarmproof.judge.checks.availability import liveness
 from swarmproof.judge.history import read_history
-from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.weighing import apply_rulings
 from swarmproof.load.tracking.class_service import ProcessService
 from swarmproof.records.measurements.evidence import Evidence

@@ -4,12 +4,12 @@ from dataclasses import replace
 
 import pytest
 
+from swarmproof.judge.checks.accounting import Accounting
 from swarmproof.judge.checks.availability import faults
-from swarmproof.judge.checks.load.dropped import drops_in_outages
-from swarmproof.judge.checks.load.schedules import why_throttled
+from swarmproof.judge.checks.delivery.dropped import drops_in_outages
+from swarmproof.judge.checks.delivery.schedules import why_throttled
 from swarmproof.judge.limit_language.phases import stretches_of
-from swarmproof.judge.observations.accounting import Accounting
-from swarmproof.judge.outages.decision.spike_stages import has_stray_failures
+from swarmproof.judge.outages.gathering.spike_stages import has_stray_failures
 from swarmproof.records.measurements.evidence import DROPPED_ARRIVALS
 from swarmproof.records.run.faults import DELIVERED
 from swarmproof.report.topics.lowered_load import lowest_share_sent

@@ -4,7 +4,7 @@ import math
 
 import pytest
 
-from swarmproof.judge.outages.decision.doubts import Doubt, DoubtKind
+from swarmproof.judge.outages.doubts import Doubt, DoubtKind
 from swarmproof.judge.outages.periods import FAILED, HUNG, STALLED, failures_within, narrowed, outages_around
 from tests.judge.outages.timelines.records import (
     OTHER,

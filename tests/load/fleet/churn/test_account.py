@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.judge import judge
-from swarmproof.judge.checks.load.deviations import user_deviations
+from swarmproof.judge.checks.delivery.deviations import user_deviations
 from swarmproof.judge.observations.tolerances import parse_tolerance
 from swarmproof.records.measurements.load_account import ClassAccount
 from swarmproof.records.run.load_info import LoadInfo

@@ -2,7 +2,7 @@
 
 from collections import Counter
 
-from swarmproof.judge.checks.load.deviations import MAX_MISSING_SHARE, Deviation, asked_by_second, user_deviations
+from swarmproof.judge.checks.delivery.deviations import MAX_MISSING_SHARE, Deviation, asked_by_second, user_deviations
 from swarmproof.records.measurements.load_account import ClassAccount, EndCause, UserEnd
 from swarmproof.records.run.load_info import LoadInfo
 

@@ -7,13 +7,13 @@ from typing import Final, NamedTuple
 from swarmproof.core.intervals import joined
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks.accounting import Accounting
 from swarmproof.judge.kinds import OVERLOAD
 from swarmproof.judge.limit_language import limit_names as names
 from swarmproof.judge.limit_language import selectors
 from swarmproof.judge.limit_language.limits import Limit, Stretch
 from swarmproof.judge.limit_language.phases import all_seconds, period_of, stretches_for
 from swarmproof.judge.limit_language.stages import in_stage
-from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.observations.tolerances import Tolerance
 from swarmproof.judge.outages.deadline import deadlines_of
 from swarmproof.records.loads.spikes import scheduled_spikes

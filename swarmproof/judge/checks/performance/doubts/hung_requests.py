@@ -12,8 +12,8 @@ from swarmproof.core.listing import name_some
 from swarmproof.core.lookups import lookup
 from swarmproof.core.message import SEE_EXAMPLES, SERVER_LOG, Message
 from swarmproof.core.units import US_PER_S
+from swarmproof.judge.checks.delivery.undelivered import hung_after_us
 from swarmproof.judge.checks.performance.measuring import Samples
-from swarmproof.judge.checks.performance.undelivered import hung_after_us
 from swarmproof.judge.limit_language.limits import Limit
 from swarmproof.judge.limit_language.selector_syntax import EACH
 from swarmproof.judge.verdict import plural

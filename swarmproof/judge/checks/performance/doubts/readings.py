@@ -18,8 +18,8 @@ from swarmproof.records.run.run_info import RunInfo
 
 if TYPE_CHECKING:
     from swarmproof.judge.case import Case
-    from swarmproof.judge.checks.performance.query_limits import Period
-    from swarmproof.judge.checks.performance.undelivered import EmptyArrivals
+    from swarmproof.judge.checks.delivery.undelivered import EmptyArrivals
+    from swarmproof.judge.checks.performance.query_periods import Period
     from swarmproof.records.prometheus import Answer, Series
     from swarmproof.records.promql import Reach
 

@@ -1,15 +1,15 @@
 """What the records leave open about a limit on the recovery time."""
 
 from swarmproof.core.message import Message
+from swarmproof.judge.checks.accounting import Accounting
 from swarmproof.judge.checks.availability.backlogs import unmeasured_delay
 from swarmproof.judge.checks.availability.recovery_time import doubts_of, stall_in_recovery
 from swarmproof.judge.checks.availability.slowdowns import slowdown_findings
 from swarmproof.judge.checks.availability.unserved_users import never_served
 from swarmproof.judge.checks.availability.write_recovery import doubts_of_writes
-from swarmproof.judge.checks.load.account import classes_of
-from swarmproof.judge.checks.load.nodes import Nodes
+from swarmproof.judge.checks.delivery.account import classes_of
+from swarmproof.judge.checks.delivery.nodes import Nodes
 from swarmproof.judge.checks.performance.doubts.readings import OfRecovery, Outcome
-from swarmproof.judge.observations.accounting import Accounting
 
 
 def why_bounds_may_decide(reading: OfRecovery) -> Message | None:

@@ -2,6 +2,7 @@
 
 from typing import Any, Final
 
+from swarmproof.judge.checks.delivery.undelivered import why_tasks_may_miss
 from swarmproof.judge.checks.performance.diverted_limits import why_redirects_may_decide
 from swarmproof.judge.checks.performance.doubtful_samples import why_doubtful_samples_may_decide
 from swarmproof.judge.checks.performance.doubts import scrapes
@@ -51,7 +52,6 @@ from swarmproof.judge.checks.performance.stage_limits import (
     why_stage_was_cut,
 )
 from swarmproof.judge.checks.performance.stalled_limits import why_stalls_may_explain
-from swarmproof.judge.checks.performance.undelivered import why_tasks_may_miss
 from swarmproof.judge.checks.performance.unrecorded_calls import (
     why_no_reply_was_timed,
     why_raised_calls_may_miss,
@@ -61,7 +61,7 @@ from swarmproof.judge.limit_language.limit_names import why_merged
 from swarmproof.judge.limit_language.limits import unclear_time
 lazy from swarmproof.judge.checks.availability.recovery_time import why_script_may_miss
 lazy from swarmproof.judge.checks.availability.slowdowns import why_slowdown_may_miss
-lazy from swarmproof.judge.checks.load.starved_stages import why_stage_lacked_rows
+lazy from swarmproof.judge.checks.delivery.starved_stages import why_stage_lacked_rows
 lazy from swarmproof.judge.checks.performance.doubts.recovery_bounds import (
     why_bounds_may_decide,
     why_unmeasured_outages_may_miss,

@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from swarmproof.judge.checks.load.sizing import UTILIZATION, Sizing, advice_on_processes, size_load
+from swarmproof.judge.checks.delivery.sizing import UTILIZATION, Sizing, advice_on_processes, size_load
 from swarmproof.records.measurements.evidence import TASK_US, TASKS_ENDED
 from swarmproof.records.measurements.latency import OK, LatencyRecorder, LatencyStore
 from swarmproof.records.run.load_info import LoadInfo

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.judge.checks.load.account import classes_of
+from swarmproof.judge.checks.delivery.account import classes_of
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.service.interruptions import InterruptionEnd, InterruptionKind
 from swarmproof.records.service.task_times import TaskEnds

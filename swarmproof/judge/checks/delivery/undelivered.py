@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 from swarmproof.core.listing import name_some
 from swarmproof.core.message import SERVER_LOG, Message
 from swarmproof.core.units import US_PER_S
-from swarmproof.judge.checks.load.deviations import MAX_MISSING_SHARE
+from swarmproof.judge.checks.delivery.deviations import MAX_MISSING_SHARE
 from swarmproof.judge.kinds import EMPTY_ARRIVALS, EMPTY_TOLERANCE, UNFINISHED_TOLERANCE
 from swarmproof.judge.limit_language.limit_names import find_request
 from swarmproof.judge.limit_language.limits import BEFORE, Limit, Stretch

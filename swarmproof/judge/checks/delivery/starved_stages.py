@@ -8,10 +8,10 @@ from itertools import accumulate
 from swarmproof.core.listing import name_some
 from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S
-from swarmproof.judge.checks.load.deviations import MAX_MISSING_SHARE
-from swarmproof.judge.checks.load.empty_feeds import remedy_for_feeds
-from swarmproof.judge.checks.load.queues import USUAL_BACKLOG, Takers, advice_on_queue
-from swarmproof.judge.checks.performance.undelivered import is_tolerated
+from swarmproof.judge.checks.delivery.deviations import MAX_MISSING_SHARE
+from swarmproof.judge.checks.delivery.empty_feeds import remedy_for_feeds
+from swarmproof.judge.checks.delivery.queues import USUAL_BACKLOG, Takers, advice_on_queue
+from swarmproof.judge.checks.delivery.undelivered import is_tolerated
 from swarmproof.judge.kinds import EMPTY_QUEUE_TOLERANCE
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.breakdown.stage_period import StagePeriod

@@ -6,9 +6,9 @@ from dataclasses import dataclass
 from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks.load.account import ClassLoad, classes_of
+from swarmproof.judge.checks.accounting import Accounting
+from swarmproof.judge.checks.delivery.account import ClassLoad, classes_of
 from swarmproof.judge.kinds import ABANDONED_NODE
-from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.outages.baseline import Counts
 from swarmproof.judge.outages.decision.background_errors import are_background
 from swarmproof.judge.outages.detection import RELAPSE_S

@@ -4,7 +4,7 @@ A write that is in no history can explain a value that nobody seems to have writ
 can explain an outage. A violation that the missing records might explain is therefore only UNKNOWN.
 """
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection
 from dataclasses import replace
 from typing import Final
 
@@ -13,20 +13,20 @@ from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks.load.account import workers_of
-from swarmproof.judge.checks.load.balance import incomplete_recordings
+from swarmproof.judge.checks.delivery.account import workers_of
+from swarmproof.judge.checks.delivery.balance import incomplete_recordings
 from swarmproof.judge.data.shared_keys import OF_TRANSACTIONS, SharedKeys
 from swarmproof.judge.finding import Finding, summarize
 from swarmproof.judge.kinds import (
     GENERATOR_TROUBLE,
     INJECTED_STATUS,
-    LOST_WORKER,
     SHARED_KEYS,
     STOPPED_USERS,
     THRESHOLDS,
 )
+from swarmproof.judge.lost_workers import missing_operations, with_lost_workers
 from swarmproof.judge.questions import MISSED, NOT_APPLICABLE
-from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, plural
+from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
 from swarmproof.judge.weighing import doubt_pass, doubt_result, doubt_violation, with_reservation, with_undecided_limits
 from swarmproof.records.clocks import CLOCKS_JSON
 from swarmproof.records.run.faults import InjectedStatus
@@ -62,7 +62,6 @@ _REPLIES: Final = ("violations", "latency")
 _OLDER_DATA: Final = Message(
     "may have held data before this run, and cannot be checked", "begin the script's keys with self.keys.prefix"
 )
-NEEDS_ALL_WORKERS: Final = "check the data with a finished run in which no worker is lost"
 AVOID_SHORTAGE: Final = "raise that limit on the load generator's machine, add workers on others, or lower the load"
 _PARTIAL: Final = "in the records that are left: "
 
@@ -141,33 +140,13 @@ def with_history_damage(check: Assessment, damage: Collection[str]) -> Assessmen
     return check
 
 
-def with_lost_workers(check: Assessment, lost: Sequence[str]) -> Assessment:
-    """The last operations of these workers, which the history lacks, may explain a violation."""
-    if lost and check.verdict == UNKNOWN and not check.headline.next_step:
-        return check.with_headline(replace(check.headline, next_step=NEEDS_ALL_WORKERS))
-    if not lost or check.verdict != INVALID:
-        return check
-    doubt = _missing_operations(lost)
-    check = replace(check, evidence=check.evidence | {"unsalvaged_workers": len(lost)})
-    return doubt_violation(check, doubt, keeps_proof=True)
-
-
 def with_tolerated_workers(check: Assessment, case: Case) -> Assessment:
     """The tolerance of lost workers covers no workload: the target may have lost a write that only they knew of.
 
     A local worker counts too, because it records an acknowledgement up to a second late.
     """
     lost = case.info.load.lost_workers
-    return doubt_pass(check, _missing_operations(lost)) if lost and case.info.tolerates_lost_workers else check
-
-
-def _missing_operations(workers: Sequence[str]) -> Finding:
-    return Finding.of(
-        LOST_WORKER,
-        UNKNOWN,
-        f"the records lack the last operations of {plural(len(workers), 'worker')}",
-        NEEDS_ALL_WORKERS,
-    )
+    return doubt_pass(check, missing_operations(lost)) if lost and case.info.tolerates_lost_workers else check
 
 
 def with_other_writers(

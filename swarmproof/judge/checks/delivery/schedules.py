@@ -6,13 +6,13 @@ from typing import Any
 
 from swarmproof.core.message import SERVER_LOG, Message
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks.generator import is_backlog, missed_arrivals
-from swarmproof.judge.checks.load.deviations import MAX_MISSING_SHARE
-from swarmproof.judge.checks.load.dropped import arrivals_in_outages, drops_in_outages
-from swarmproof.judge.checks.load.empty_feeds import empty_feeds
-from swarmproof.judge.checks.load.queues import is_held_by_queue, why_starved
-from swarmproof.judge.checks.load.sizing import UTILIZATION, advice_on_processes, size_load
-from swarmproof.judge.checks.performance.undelivered import is_tolerated
+from swarmproof.judge.checks.delivery.deviations import MAX_MISSING_SHARE
+from swarmproof.judge.checks.delivery.dropped import arrivals_in_outages, drops_in_outages
+from swarmproof.judge.checks.delivery.empty_feeds import empty_feeds
+from swarmproof.judge.checks.delivery.missed_arrivals import is_backlog, missed_arrivals
+from swarmproof.judge.checks.delivery.queues import is_held_by_queue, why_starved
+from swarmproof.judge.checks.delivery.sizing import UTILIZATION, advice_on_processes, size_load
+from swarmproof.judge.checks.delivery.undelivered import is_tolerated
 from swarmproof.judge.kinds import (
     ABSENT_CLASS,
     CUT_TASKS,

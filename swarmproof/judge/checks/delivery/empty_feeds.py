@@ -7,7 +7,7 @@ from typing import Final
 
 from swarmproof.core.listing import name_some
 from swarmproof.core.message import Message
-from swarmproof.judge.checks.load.deviations import MAX_MISSING_SHARE
+from swarmproof.judge.checks.delivery.deviations import MAX_MISSING_SHARE
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.observations import Observation

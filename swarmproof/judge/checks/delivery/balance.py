@@ -13,7 +13,7 @@ from typing import Final
 from swarmproof.core.listing import name_some
 from swarmproof.core.message import TRY
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks.load.account import WorkerLoad
+from swarmproof.judge.checks.delivery.account import WorkerLoad
 from swarmproof.judge.kinds import COUNTS_DIFFER, UNRECORDED_WORKER
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.measurements.latency import LatencyStore

@@ -1,7 +1,7 @@
 """The passes that record the facts of each request name after each fault.
 
 A pass reads requests and the facts of earlier passes, never a decision: an outage that has been decided takes no more
-facts. So a change of `rule` cannot change what is recorded.
+facts. So a change of `decision.rule` cannot change what is recorded.
 """
 
 import math
@@ -16,14 +16,14 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.affected import Clients
 from swarmproof.judge.outages.availability import GAP_S, HANGS_S, Availability
 from swarmproof.judge.outages.baseline import BY_CHANCE
-from swarmproof.judge.outages.closing import (
+from swarmproof.judge.outages.detection import IN_FLIGHT_S, RELAPSE_S, Impact, Outage, examine, only_slows
+from swarmproof.judge.outages.gathering.closing import (
     lingering_until_s,
     note_lingering_failures,
     note_waves,
     weigh_late_failures,
 )
-from swarmproof.judge.outages.decision.spike_stages import note_end_of_stages
-from swarmproof.judge.outages.detection import IN_FLIGHT_S, RELAPSE_S, Impact, Outage, examine, only_slows
+from swarmproof.judge.outages.gathering.spike_stages import note_end_of_stages
 from swarmproof.judge.outages.history import UserHistory
 from swarmproof.judge.outages.incidents import is_witness
 from swarmproof.judge.outages.periods import (

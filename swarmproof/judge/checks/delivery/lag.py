@@ -1,6 +1,6 @@
 """Decides whether the load generator was late. Every load process uses this for its warning, so it imports no check."""
 
-from swarmproof.judge.checks.load.deviations import MAX_MISSING_SHARE
+from swarmproof.judge.checks.delivery.deviations import MAX_MISSING_SHARE
 from swarmproof.records.measurements.generator_stalls import LONG_STALL_S, Stall
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.load_info import LoadInfo

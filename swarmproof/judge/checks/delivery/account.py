@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from functools import cached_property
 
-from swarmproof.judge.checks.load.deviations import (
+from swarmproof.judge.checks.delivery.deviations import (
     asked_by_second,
 )
 from swarmproof.judge.holding import holding_classes, succeeded_only_at_start

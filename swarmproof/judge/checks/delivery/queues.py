@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from swarmproof.core.listing import name_some
 from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S
-from swarmproof.judge.checks.load.deviations import MAX_MISSING_SHARE
-from swarmproof.judge.checks.load.dropped import arrivals_in_outages
-from swarmproof.judge.checks.performance.undelivered import is_tolerated
+from swarmproof.judge.checks.delivery.deviations import MAX_MISSING_SHARE
+from swarmproof.judge.checks.delivery.dropped import arrivals_in_outages
+from swarmproof.judge.checks.delivery.undelivered import is_tolerated
 from swarmproof.judge.kinds import EMPTY_QUEUE, EMPTY_QUEUE_TOLERANCE, UNUSED_QUEUE
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.loads.demand import arrivals_until

@@ -13,9 +13,9 @@ from typing import Final, NamedTuple
 
 from swarmproof.judge.outages.availability import GAP_S, HANGS_S, Availability, Sign, count_of
 from swarmproof.judge.outages.baseline import BY_CHANCE, ENOUGH, IN_A_ROW, KEPT, LUCK, Counts, chance_of, shows_recovery
-from swarmproof.judge.outages.decision.doubts import Doubt, DoubtKind
 from swarmproof.judge.outages.decision.facts import LateFailures
 from swarmproof.judge.outages.detection import IN_FLIGHT_S, RELAPSE_S, Impact, Outage, only_slows
+from swarmproof.judge.outages.doubts import Doubt, DoubtKind
 from swarmproof.judge.outages.periods import FAILED, HUNG, MIN_FAILURES, TOO_RARE, Incident, Period, successes_needed
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR
 from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES, Requests

@@ -3,7 +3,7 @@
 import math
 from typing import Final, NamedTuple
 
-from swarmproof.judge.checks.performance.lateness_discount import LatenessDiscount, includes_reading
+from swarmproof.judge.checks.delivery.lateness_discount import LatenessDiscount, includes_reading
 from swarmproof.records.measurements.histogram import merge, supports
 from swarmproof.records.measurements.latency import SERVICE, LatencyStore
 
