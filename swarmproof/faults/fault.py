@@ -27,7 +27,7 @@ from swarmproof.targets.kv_client import KvUnavailable
 from swarmproof.targets.network.links import CLIENTS, PEERS, Network
 from swarmproof.targets.originals import NotKept
 from swarmproof.targets.stores import systems
-lazy from swarmproof.faults.kinds.commands import Commands
+lazy from swarmproof.faults.command_runner import Commands
 
 # The two kinds of link. A target must have been started with them before a fault can act on them.
 PEER_LINKS: Final = PEERS

@@ -1,12 +1,14 @@
-"""Checks a live fault: it must apply to its targets, and they must have been started with what it needs.
+"""Checks faults against the started targets: a live fault when it is requested, and deploys before the load.
 
 The targets of a planned fault get their links, disks and clocks from the plan, so only a live fault can lack them.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 from swarmproof.faults.applicability import NAMESPACES_HINT, check_applicable, no_route
+from swarmproof.faults.command_runner import Commands
 from swarmproof.faults.fault import CLIENT_LINKS, WITH_LINKS
+from swarmproof.faults.kinds.deployment import prepare_deploy
 from swarmproof.faults.kinds.packets import callers_of, network_of
 from swarmproof.faults.kinds.sources import client_links
 from swarmproof.faults.needs import ResolvedFault, TargetProfile, Wiring, needs_packets, needs_proxy, resolve_fault
@@ -17,6 +19,7 @@ from swarmproof.targets.disks import JOURNAL, STRICT, Names
 from swarmproof.targets.network.links import CLIENTS, Network
 from swarmproof.targets.network.packet_toxics import PACKET_TOXICS
 from swarmproof.targets.network.packets import PacketNetwork
+from swarmproof.targets.runtime.errors import TargetError
 
 
 def check_live(
@@ -87,3 +90,16 @@ def _check_disks(spec: FaultSpec, target: Target, wanted: Names | None) -> None:
         f"{spec.kind} {spec.target}: the data of {target.name} is not on a virtual disk; start it with {how} in "
         f"[[target]]{live}"
     )
+
+
+def prepare_deploys(specs: Iterable[FaultSpec], targets: Sequence[Target], commands: Commands) -> None:
+    """Before the load, find the deploys that cannot work. `specs` are in the order of time. Errors: TargetError."""
+    changed: set[Target] = set()
+    for spec in dict.fromkeys(specs):
+        if (version := spec.version) is None:
+            continue
+        members = candidates(targets, spec.selection)
+        try:
+            prepare_deploy(version, members, targets, commands, changed)
+        except TargetError as error:
+            raise TargetError(f"{spec.kind} {spec.target}: {error}") from error

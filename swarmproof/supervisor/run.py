@@ -10,7 +10,7 @@ from swarmproof.core.details import wants_details
 from swarmproof.core.features import FEATURES
 from swarmproof.core.fleet_key import KEY_VARIABLE, fleet_key
 from swarmproof.core.redaction.logs import set_logs_private
-from swarmproof.faults.kinds.deployment import prepare_deploys
+from swarmproof.faults.preconditions import prepare_deploys
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.contents import Contents
 from swarmproof.report.text.printer import Printer, targets_table

@@ -15,7 +15,7 @@ from typing import Any
 
 from swarmproof.core.redaction.sent.folder import SENT_SECRETS
 from swarmproof.core.redaction.shared_logins import collect_logins
-from swarmproof.faults.kinds.commands import Commands
+from swarmproof.faults.command_runner import Commands
 from swarmproof.faults.scheduling.engine import FaultEngine
 from swarmproof.faults.scheduling.probe import PROBE_KEY, Probe
 from swarmproof.faults.scheduling.probe_history import SupervisorHistory
@@ -47,6 +47,7 @@ from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.runtime.node import Node, State
 from swarmproof.targets.tables import TargetTable
 lazy from swarmproof.report.pages.hop_map import LiveHopMap
+lazy from swarmproof.targets.network.namespaces.hub import Hub
 
 
 def _membership(target: Target) -> dict[str, Any]:
@@ -113,23 +114,23 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         self._control: ControlServer | None = None
         self._closed = False
         self._stop_observing: Callable[[], None] = lambda: None
-        self._hub = None
+        self.hub: Hub | None = None
         try:
             needs_links = any(table.link_kinds and not table.own_networks for table in tables)
             self.link_control = network(self.guard, run.nodes_dir, self._on_death) if needs_links else None
             context = Context(self.guard, run.nodes_dir, self._on_death, self.link_control, users, self._on_action)
             context = context._replace(has_had_fault=self._has_had_fault, load_can_wait=lambda: self.load_can_wait)
-            self._hub = private.create_hub(context) if private else None
+            self.hub = private.create_hub(context) if private else None
             isolated = private.isolated if private else ()
-            self.targets: list[Target] = build_targets(tables, context._replace(hub=self._hub), isolated)
+            self.targets: list[Target] = build_targets(tables, context._replace(hub=self.hub), isolated)
             self.service_watch = ServiceWatch(self.targets, resolved.plan.tolerate if resolved else ())
             if private is not None:
                 private.bypass_http_proxies()
             self.history = SupervisorHistory(run)
             self.commands = Commands(self.guard, run.nodes_dir, folder)
         except BaseException:
-            if self._hub is not None:
-                self._hub.stop()
+            if self.hub is not None:
+                self.hub.stop()
             self.guard.close()
             raise
         self.engine = self._new_engine(PROBE_KEY)
@@ -245,8 +246,8 @@ class Supervisor(AbstractContextManager["Supervisor"]):
             self.say(problem)
         if self.link_control is not None:
             self.link_control.stop()
-        if self._hub is not None:
-            self._hub.stop()
+        if self.hub is not None:
+            self.hub.stop()
 
     def close(self) -> None:
         """Stop all processes, and remove the sockets and temporary files. Idempotent."""

@@ -4,23 +4,19 @@ A failed deploy is rolled back, so that the final reads can still show what it l
 """
 
 import time
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
+from swarmproof.faults.command_runner import Commands
 from swarmproof.faults.fault import Injection, NoEffect
-from swarmproof.faults.kinds.commands import Commands
 from swarmproof.faults.kinds.deploy_options import version_of
-from swarmproof.faults.selection import candidates
 from swarmproof.records.periods import show_s
 from swarmproof.records.run.deploys import MIGRATION, Deploy, InstanceRun, Phase
 from swarmproof.targets.base import Member, Target
 from swarmproof.targets.rollouts import ByController, ByRestart, Rollout, Site, Version
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.process import describe_ending
-
-if TYPE_CHECKING:
-    from swarmproof.faults.scheduling.schedule import FaultSpec
 
 _WATCH_S: Final = 0.05
 
@@ -128,22 +124,17 @@ class Deployment:
         return bool(self.version.changes) and isinstance(self._rollout, ByRestart) and self._rollout.runs_new(member)
 
 
-def prepare_deploys(specs: Iterable[FaultSpec], targets: Sequence[Target], commands: Commands) -> None:
-    """Before the load, find the deploys that cannot work. `specs` are in the order of time. Errors: TargetError."""
-    deployed: set[Target] = set()
-    for spec in dict.fromkeys(specs):
-        if (version := spec.version) is None:
-            continue
-        members = candidates(targets, spec.selection)
-        target = _owner(targets, members)
-        try:
-            if rollout := target._rollout(members, version, _site(commands, targets, "migrate")):
-                rollout.prepare()
-                if version.changes and target not in deployed and not rollout.is_change():
-                    raise TargetError(_changes_nothing(target, version))
-        except TargetError as error:
-            raise TargetError(f"{spec.kind} {spec.target}: {error}") from error
-        deployed |= {target} if version.changes else set()
+def prepare_deploy(
+    version: Version, members: Sequence[Member], targets: Sequence[Target], commands: Commands, changed: set[Target]
+) -> None:
+    """Check one deploy before the load. `changed` collects the targets that deploys change. Errors: TargetError."""
+    target = _owner(targets, members)
+    if rollout := target._rollout(members, version, _site(commands, targets, "migrate")):
+        rollout.prepare()
+        if version.changes and target not in changed and not rollout.is_change():
+            raise TargetError(_changes_nothing(target, version))
+    if version.changes:
+        changed.add(target)
 
 
 def _owner(targets: Sequence[Target], members: Sequence[Member]) -> Target:

@@ -1,1 +1,1 @@
-"""Decides when faults are injected and healed, carries that out, and probes for the recovery."""
+"""Injects and heals the faults of a schedule, and probes for the recovery."""

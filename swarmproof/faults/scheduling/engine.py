@@ -13,8 +13,8 @@ from typing import NamedTuple
 
 from swarmproof.core.registry import PluginError
 from swarmproof.faults.catalogue import CATALOGUE
+from swarmproof.faults.command_runner import Commands
 from swarmproof.faults.fault import Fault, Injection
-from swarmproof.faults.kinds.commands import Commands
 from swarmproof.faults.kinds.outside import OutsideKill
 from swarmproof.faults.needs import Wiring
 from swarmproof.faults.preconditions import check_live

@@ -11,7 +11,7 @@ from collections import Counter, deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import nullcontext, suppress
 from functools import cache, lru_cache
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, Protocol
 
 import psutil
 
@@ -26,13 +26,13 @@ from swarmproof.records.run.traffic import (
     write_traffic,
 )
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.supervisor.supervisor import Supervisor
 from swarmproof.supervisor.watch.flows import SUPERVISOR, Flows
 from swarmproof.supervisor.watch.hops.connections import Connection
 from swarmproof.supervisor.watch.hops.watch import HopWatch, why_failed
 from swarmproof.supervisor.watch.listeners import Listeners
 from swarmproof.supervisor.watch.owners import SocketOwners
-from swarmproof.targets.network.links import LinkControl
+from swarmproof.targets.base import Target
+from swarmproof.targets.network.links import LinkControl, Network
 from swarmproof.targets.runtime.node import Node
 from swarmproof.targets.runtime.process import ChildProcess
 from swarmproof.targets.runtime.sockets.socket_tables import (
@@ -46,6 +46,7 @@ from swarmproof.targets.runtime.sockets.socket_tables import (
     cookie_of,
     host_text,
 )
+lazy from swarmproof.targets.network.namespaces.hub import Hub
 
 #: How often the reports of closed connections are read.
 TICK_S: Final = 0.1
@@ -115,19 +116,28 @@ def _address(host: bytes, port: int) -> str:
     return address_of(host_text(host), port)
 
 
+class WatchedTargets(Protocol):
+    """Started targets, with the proxy and the namespaces through which they are reached."""
+
+    @property
+    def targets(self) -> Sequence[Target]: ...
+    @property
+    def link_control(self) -> Network | None: ...
+    @property
+    def hub(self) -> Hub | None: ...
+
+
 def watch_if_needed(
-    supervisor: Supervisor, load: Sequence[Node], *, may_stray: bool, layout: Layout | None = None
+    testbed: WatchedTargets, load: Sequence[Node], *, may_stray: bool, layout: Layout | None = None
 ) -> TrafficWatch | None:
     """`may_stray`: the user's script, host or classes say where the load goes. So may a program in front of a target.
 
     With a `layout`, the hops are recorded too. Containers are not watched: the load can only reach them through the
     run's own ports.
     """
-    local = [
-        one for one in supervisor.targets if any(isinstance(member.process, ChildProcess) for member in one.members)
-    ]
+    local = [one for one in testbed.targets if any(isinstance(member.process, ChildProcess) for member in one.members)]
     is_checked = may_stray or any(target.kind == "command" for target in local)
-    return TrafficWatch(supervisor, load, layout, is_checked=is_checked) if local and (is_checked or layout) else None
+    return TrafficWatch(testbed, load, layout, is_checked=is_checked) if local and (is_checked or layout) else None
 
 
 class TrafficWatch:
@@ -137,14 +147,14 @@ class TrafficWatch:
     """
 
     def __init__(
-        self, supervisor: Supervisor, load: Sequence[Node], layout: Layout | None = None, *, is_checked: bool = True
+        self, testbed: WatchedTargets, load: Sequence[Node], layout: Layout | None = None, *, is_checked: bool = True
     ) -> None:
-        links = supervisor.link_control.opened() if isinstance(supervisor.link_control, LinkControl) else []
+        links = testbed.link_control.opened() if isinstance(testbed.link_control, LinkControl) else []
         self._is_checked, self._links = is_checked, links
-        self._hops = HopWatch(layout, supervisor.targets)
-        self._listeners = Listeners(supervisor.targets, links)
+        self._hops = HopWatch(layout, testbed.targets)
+        self._listeners = Listeners(testbed.targets, links)
         self._search = SocketOwners([*self._listeners.nodes.items(), *((LOAD, node) for node in load)])
-        self._hub = supervisor._hub
+        self._hub = testbed.hub
         self._flows = Flows()
         self._namespaces: list[_Namespace] = []
         self._local_hosts: set[str] = set()

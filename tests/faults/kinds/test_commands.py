@@ -10,8 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.faults.kinds import commands
-from swarmproof.faults.kinds.commands import Commands, UserCommand
+from swarmproof.faults import command_runner
+from swarmproof.faults.command_runner import Commands
+from swarmproof.faults.kinds.commands import UserCommand
 from swarmproof.faults.scheduling.engine import FaultEngine
 from swarmproof.faults.scheduling.schedule import FaultMistake, build_schedule, parse_fault
 from swarmproof.records.run.faults import FaultRecord, read_faults
@@ -91,7 +92,7 @@ def test_a_command_that_fails_says_why_and_is_undone(strike: Strike, tmp_path: P
 def test_a_command_that_does_not_end_is_ended_with_all_that_it_started(
     strike: Strike, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(commands, "ENDS_WITHIN_S", 2.0)
+    monkeypatch.setattr(command_runner, "ENDS_WITHIN_S", 2.0)
     record = strike('command = "setsid sleep 300 & echo $! > pid; wait"')
     assert "did not finish within 2" in record.error
     assert not Path(f"/proc/{(tmp_path / 'pid').read_text().strip()}").exists()
@@ -101,7 +102,7 @@ def test_a_command_that_kills_its_shells_is_not_waited_for(strike: Strike) -> No
     began = time.monotonic()
     record = strike("command = 'kill -9 $PPID $$'")
     assert record.error.startswith("`kill -9 $PPID $$` was killed")
-    assert time.monotonic() - began < commands.ENDS_WITHIN_S / 2
+    assert time.monotonic() - began < command_runner.ENDS_WITHIN_S / 2
 
 
 @pytest.mark.further

@@ -20,7 +20,7 @@ def test_a_server_that_dies_while_its_owner_is_sought_is_no_other_program(tmp_pa
         return {}
 
     monkeypatch.setattr(traffic_watch.SocketOwners, "find", find_no_owner)
-    watch = traffic_watch.TrafficWatch(SimpleNamespace(link_control=None, targets=[], _hub=None), [])
+    watch = traffic_watch.TrafficWatch(SimpleNamespace(link_control=None, targets=[], hub=None), [])
     with socket.create_server(("127.0.0.1", 0)) as server:
         watch._listeners.ports |= {port := server.getsockname()[1]}
         with watch:
