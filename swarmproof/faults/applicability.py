@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.fault import CLIENT_LINKS, PEER_LINKS, has_own_network
 from swarmproof.faults.needs import ResolvedFault, TargetProfile, Victim, needed_links, needs_packets, needs_proxy
-from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec
+from swarmproof.faults.schedule import FaultMistake, FaultSpec
 from swarmproof.faults.selection import split_target
 from swarmproof.faults.variants import check_variant
 from swarmproof.targets.network.packet_toxics import PACKET_TOXICS, read_toxics

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.fault import CLIENT_LINKS, PEER_LINKS, implied_links
-from swarmproof.faults.scheduling.schedule import FaultSpec
+from swarmproof.faults.schedule import FaultSpec
 from swarmproof.faults.selection import LEADER_SELECTORS, Service, resolve, split_target
 from swarmproof.targets.base import Target
 from swarmproof.targets.cluster import ClusterTarget

@@ -12,7 +12,7 @@ from swarmproof.faults.kinds.deployment import prepare_deploy
 from swarmproof.faults.kinds.packets import callers_of, network_of
 from swarmproof.faults.kinds.sources import client_links
 from swarmproof.faults.needs import ResolvedFault, TargetProfile, Wiring, needs_packets, needs_proxy, resolve_fault
-from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec
+from swarmproof.faults.schedule import FaultMistake, FaultSpec
 from swarmproof.faults.selection import candidates, hit_by
 from swarmproof.targets.base import Target
 from swarmproof.targets.disks import JOURNAL, STRICT, Names

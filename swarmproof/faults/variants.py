@@ -12,7 +12,7 @@ from typing import Protocol
 
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.fault import Fault
-from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec
+from swarmproof.faults.schedule import FaultMistake, FaultSpec
 from swarmproof.targets.base import FaultUse
 from swarmproof.targets.stores.systems import SYSTEMS
 

@@ -3,7 +3,7 @@
 import math
 from collections.abc import Sequence
 
-from swarmproof.faults.scheduling.schedule import ScheduledFault
+from swarmproof.faults.schedule import ScheduledFault
 from swarmproof.records.loads.fault_delays import last_to_start, latest_first_fault_s
 from swarmproof.records.loads.profile import LoadProfile
 from swarmproof.records.loads.wording import describe_classes, describe_start

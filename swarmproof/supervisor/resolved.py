@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from swarmproof.faults.needs import ResolvedFault
-from swarmproof.faults.scheduling.schedule import ScheduledFault, build_schedule
+from swarmproof.faults.schedule import ScheduledFault, build_schedule
 from swarmproof.judge.checks.performance.selectable import PlannedLoad, Selectable
 from swarmproof.judge.limit_language.selector_syntax import parse_selector
 from swarmproof.judge.outages.deadline import RECOVERY_BOUND_S

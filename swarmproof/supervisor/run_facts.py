@@ -13,7 +13,7 @@ from typing import Any
 
 from swarmproof.core.redaction import redact_data
 from swarmproof.faults.kinds import power
-from swarmproof.faults.scheduling.schedule import ScheduledFault
+from swarmproof.faults.schedule import ScheduledFault
 from swarmproof.load.startup.launch import Launch
 from swarmproof.records.run.invocation import Invocation, Way
 from swarmproof.records.run.run_info import (

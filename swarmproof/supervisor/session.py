@@ -10,7 +10,7 @@ from typing import Any, NoReturn
 from swarmproof.core.details import wants_details
 from swarmproof.core.machine_errors import cannot_write
 from swarmproof.core.portable import system
-from swarmproof.faults.scheduling.schedule import ScheduledFault
+from swarmproof.faults.schedule import ScheduledFault
 from swarmproof.load.startup.settings import describe_ignored
 from swarmproof.records.exports import missing_exports_warning, write_exports
 from swarmproof.records.histories.operations import HistoryError

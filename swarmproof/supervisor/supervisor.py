@@ -16,10 +16,10 @@ from typing import Any
 from swarmproof.core.redaction.sent.folder import SENT_SECRETS
 from swarmproof.core.redaction.shared_logins import collect_logins
 from swarmproof.faults.command_runner import Commands
+from swarmproof.faults.schedule import parse_fault
 from swarmproof.faults.scheduling.engine import FaultEngine
 from swarmproof.faults.scheduling.probe import PROBE_KEY, Probe
 from swarmproof.faults.scheduling.probe_history import SupervisorHistory
-from swarmproof.faults.scheduling.schedule import parse_fault
 from swarmproof.judge.outages.baseline import Counts
 from swarmproof.judge.outages.deadline import Deadline, recovery_deadline
 from swarmproof.load.startup.launch import Launch

@@ -9,8 +9,8 @@ import time
 from typing import Any, Final
 
 from swarmproof.core.exit_codes import EXIT_HARNESS, worst
+from swarmproof.faults.schedule import ScheduledFault, build_schedule
 from swarmproof.faults.scheduling.announcement import announce
-from swarmproof.faults.scheduling.schedule import ScheduledFault, build_schedule
 from swarmproof.records.run.run_info import RunInfo, read_run_info
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.report.junit_file import WorstTest

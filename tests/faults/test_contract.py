@@ -8,7 +8,7 @@ import pytest
 
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.options import RESERVED, Option
-from swarmproof.faults.scheduling.schedule import FaultMistake, parse_fault
+from swarmproof.faults.schedule import FaultMistake, parse_fault
 from swarmproof.faults.selection import choose
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.supervisor.plan.errors import PlanError

@@ -6,7 +6,7 @@ from collections.abc import Callable
 import pytest
 
 from swarmproof.faults.catalogue import CATALOGUE
-from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec, build_schedule, parse_fault
+from swarmproof.faults.schedule import FaultMistake, FaultSpec, build_schedule, parse_fault
 from swarmproof.servers.f00d.script import parse_script
 from swarmproof.supervisor.plan.errors import PlanError
 from swarmproof.supervisor.plan.schema import Plan, load_plan, parse_plan

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.faults.scheduling.schedule import FaultSpec
+from swarmproof.faults.schedule import FaultSpec
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.targets.base import Context

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from swarmproof.faults.scheduling.schedule import FaultMistake, parse_fault
+from swarmproof.faults.schedule import FaultMistake, parse_fault
 from swarmproof.faults.selection import candidates, hit_by, split_target
 from swarmproof.systems.raft.target import RaftTarget
 from swarmproof.targets.cluster import node_names

@@ -17,7 +17,7 @@ from tests.support.leftovers import swarmproof
 COUNTING = """
 import runpy, sys
 from swarmproof.faults import needs
-from swarmproof.faults.scheduling import schedule
+from swarmproof.faults import schedule
 from swarmproof.supervisor.plan import aims, graph, networks
 
 COUNTED = {

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from swarmproof.core.exit_codes import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
-from swarmproof.faults.scheduling.schedule import FaultMistake, parse_fault
+from swarmproof.faults.schedule import FaultMistake, parse_fault
 from swarmproof.judge.checks.availability import election
 from swarmproof.judge.verdict import INVALID, VALID
 from swarmproof.records.run.faults import FaultRecord, read_faults

@@ -4,7 +4,7 @@ import random
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from swarmproof.faults.scheduling.schedule import parse_fault
+from swarmproof.faults.schedule import parse_fault
 from swarmproof.supervisor.plan.toml import dump_toml
 
 Option = str | int | float | bool

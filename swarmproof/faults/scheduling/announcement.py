@@ -5,7 +5,7 @@ from collections.abc import Sequence
 
 from swarmproof.core.redaction import redact_data
 from swarmproof.faults.catalogue import CATALOGUE
-from swarmproof.faults.scheduling.schedule import FaultSpec, ScheduledFault
+from swarmproof.faults.schedule import FaultSpec, ScheduledFault
 from swarmproof.records.periods import show_s
 
 

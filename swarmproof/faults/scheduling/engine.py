@@ -18,9 +18,9 @@ from swarmproof.faults.fault import Fault, Injection
 from swarmproof.faults.kinds.outside import OutsideKill
 from swarmproof.faults.needs import Wiring
 from swarmproof.faults.preconditions import check_live
+from swarmproof.faults.schedule import MAX_SCHEDULED, FaultSpec, ScheduledFault, check_spec, refuse_command
 from swarmproof.faults.scheduling.active import ActiveFault
 from swarmproof.faults.scheduling.probe import Probe
-from swarmproof.faults.scheduling.schedule import MAX_SCHEDULED, FaultSpec, ScheduledFault, check_spec, refuse_command
 from swarmproof.faults.scheduling.triggers import Moment, NotReached, Resumption
 from swarmproof.faults.selection import (
     CLUSTER_SELECTORS,

@@ -4,7 +4,7 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 
-from swarmproof.faults.scheduling.schedule import FaultSpec
+from swarmproof.faults.schedule import FaultSpec
 from swarmproof.faults.selection import cluster_for
 from swarmproof.records.periods import show_s
 from swarmproof.targets.base import Target

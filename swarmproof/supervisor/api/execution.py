@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.core.details import ask_for_details
-from swarmproof.faults.scheduling.schedule import FaultMistake
+from swarmproof.faults.schedule import FaultMistake
 from swarmproof.load.startup.launch import Launch
 from swarmproof.records.rates import unit_warnings
 from swarmproof.report.text.printer import Printer

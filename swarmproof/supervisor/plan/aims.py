@@ -6,7 +6,7 @@ from typing import Final
 
 from swarmproof.faults.applicability import check_applicable
 from swarmproof.faults.needs import ResolvedFault, TargetProfile, Wiring, resolve_fault
-from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec
+from swarmproof.faults.schedule import FaultMistake, FaultSpec
 from swarmproof.supervisor.plan.fault_table import FaultTable
 from swarmproof.supervisor.plan.routes import routes_of
 from swarmproof.targets.disks import STRICT

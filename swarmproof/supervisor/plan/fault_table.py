@@ -19,7 +19,7 @@ from pydantic import (
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.kinds.commands import COMMAND
 from swarmproof.faults.options import RESERVED
-from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec, canonical, check_kind, fault_spec, option_of
+from swarmproof.faults.schedule import FaultMistake, FaultSpec, canonical, check_kind, fault_spec, option_of
 from swarmproof.records.periods import parse_period_s
 from swarmproof.records.run.fault_traits import SPIKE
 from swarmproof.records.run.faults import SPIKE_TARGET

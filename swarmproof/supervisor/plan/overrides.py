@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 from pydantic import ValidationError
 
 from swarmproof.core.labels import checked_labels, parse_labels
-from swarmproof.faults.scheduling.schedule import FaultMistake, parse_fault
+from swarmproof.faults.schedule import FaultMistake, parse_fault
 from swarmproof.judge.claims import known_claims
 from swarmproof.judge.limit_language.limits import ThresholdError, limit_table, split_limits
 from swarmproof.judge.observations.tolerances import parse_tolerance

@@ -23,7 +23,7 @@ from swarmproof.core.labels import checked_labels
 from swarmproof.core.redaction import remember
 from swarmproof.faults.kinds.commands import COMMAND
 from swarmproof.faults.needs import ResolvedFault
-from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec
+from swarmproof.faults.schedule import FaultMistake, FaultSpec
 from swarmproof.faults.variants import use_of
 from swarmproof.judge.claims import KEYS, LINEARIZABLE, AnyClaim, known_claims, why_uncheckable
 from swarmproof.judge.limit_language.limits import Limit, limit_table, read_limit, split_limit

@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from swarmproof.faults.needs import ResolvedFault, Wiring
-from swarmproof.faults.scheduling.schedule import FaultSpec
+from swarmproof.faults.schedule import FaultSpec
 from swarmproof.supervisor.plan.aims import Aims
 from swarmproof.supervisor.plan.graph import Graph
 from swarmproof.targets.tables import TargetTable

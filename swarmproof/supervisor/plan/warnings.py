@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from swarmproof.core.open_files import max_descriptors
-from swarmproof.faults.scheduling.schedule import FaultSpec, ScheduledFault
+from swarmproof.faults.schedule import FaultSpec, ScheduledFault
 from swarmproof.judge.traffic.idle_pods import why_some_are_idle
 from swarmproof.records.periods import show_s
 from swarmproof.records.rates import last_stage_end_s

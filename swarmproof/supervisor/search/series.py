@@ -25,7 +25,7 @@ from swarmproof.core.exit_codes import (
     EXIT_VALID,
 )
 from swarmproof.core.redaction import redact
-from swarmproof.faults.scheduling.schedule import FaultSpec
+from swarmproof.faults.schedule import FaultSpec
 from swarmproof.load.startup.script_output import HOST_MARK
 from swarmproof.records.histories.resource_notes import SEARCH_VARIABLE
 from swarmproof.records.periods import show_s

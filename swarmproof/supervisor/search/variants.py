@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from swarmproof.faults.catalogue import CATALOGUE
-from swarmproof.faults.scheduling.schedule import FaultSpec
+from swarmproof.faults.schedule import FaultSpec
 from swarmproof.judge.kinds import UNFINISHED_TOLERANCE
 from swarmproof.judge.limit_language.limits import as_written, limit_table
 from swarmproof.judge.outages.deadline import RECOVERY_BOUND_S, recovery_deadline

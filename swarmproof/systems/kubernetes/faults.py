@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from swarmproof.faults.kinds.deploy_options import version_of
-from swarmproof.faults.scheduling.schedule import FaultSpec
+from swarmproof.faults.schedule import FaultSpec
 from swarmproof.faults.selection import split_target
 from swarmproof.faults.variants import Variant
 from swarmproof.systems.kubernetes.agent import container, needs

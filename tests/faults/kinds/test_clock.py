@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.faults.kinds.clock import read_drift, read_jump_s
-from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec
+from swarmproof.faults.schedule import FaultMistake, FaultSpec
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.supervisor.building import build_targets
 from swarmproof.systems.command.target import CommandTarget

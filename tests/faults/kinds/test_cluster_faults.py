@@ -16,7 +16,7 @@ import pytest
 
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.kinds import network
-from swarmproof.faults.scheduling.schedule import FaultMistake, build_schedule, parse_fault
+from swarmproof.faults.schedule import FaultMistake, build_schedule, parse_fault
 from swarmproof.protocols.kv import PUT, KvRequest
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory

@@ -13,8 +13,8 @@ import pytest
 from swarmproof.faults import command_runner
 from swarmproof.faults.command_runner import Commands
 from swarmproof.faults.kinds.commands import UserCommand
+from swarmproof.faults.schedule import FaultMistake, build_schedule, parse_fault
 from swarmproof.faults.scheduling.engine import FaultEngine
-from swarmproof.faults.scheduling.schedule import FaultMistake, build_schedule, parse_fault
 from swarmproof.records.run.faults import FaultRecord, read_faults
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.supervisor.plan.errors import PlanError

@@ -7,8 +7,8 @@ import tomllib
 import pytest
 
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.faults.schedule import FaultMistake, parse_fault
 from swarmproof.faults.scheduling.engine import FaultEngine
-from swarmproof.faults.scheduling.schedule import FaultMistake, parse_fault
 from swarmproof.records.run.deploys import MIGRATION, ROLLBACK, ROLLOUT, Deploy, InstanceRun, Phase
 from swarmproof.records.run.faults import FaultRecord, append_fault, read_faults
 from swarmproof.records.run.service_kinds import BROKEN_VERSION

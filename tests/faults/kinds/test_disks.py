@@ -9,7 +9,7 @@ import pytest
 
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.kinds.damage import end_of_content
-from swarmproof.faults.scheduling.schedule import parse_fault
+from swarmproof.faults.schedule import parse_fault
 from swarmproof.protocols.kv import PUT, KvRequest
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 import requests
 
-from swarmproof.faults.scheduling.schedule import FaultMistake, parse_fault
+from swarmproof.faults.schedule import FaultMistake, parse_fault
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.supervisor.load_hosts import hosts_for_own

@@ -10,7 +10,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from swarmproof.faults.scheduling.schedule import parse_fault
+from swarmproof.faults.schedule import parse_fault
 from swarmproof.records.run.faults import read_faults
 from swarmproof.supervisor.search.disk_limit import DiskLimit
 from swarmproof.systems.command.target import CommandTarget

@@ -16,7 +16,7 @@ from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.faults.applicability import check_fit
 from swarmproof.faults.kinds.power import LIMITS
 from swarmproof.faults.needs import Victim
-from swarmproof.faults.scheduling.schedule import FaultMistake, ScheduledFault, parse_fault
+from swarmproof.faults.schedule import FaultMistake, ScheduledFault, parse_fault
 from swarmproof.judge import UNKNOWN, VALID
 from swarmproof.judge.checks.availability import faults
 from swarmproof.protocols.kv import GET, OK, PUT, KvRequest

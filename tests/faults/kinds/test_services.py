@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.faults.kinds.children import workers_among
-from swarmproof.faults.scheduling.schedule import FaultMistake, ScheduledFault, parse_fault
+from swarmproof.faults.schedule import FaultMistake, ScheduledFault, parse_fault
 from swarmproof.faults.selection import candidates
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory

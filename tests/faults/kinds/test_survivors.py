@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.faults.kinds.processes import Kill, Pause
-from swarmproof.faults.scheduling.schedule import build_schedule
+from swarmproof.faults.schedule import build_schedule
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.supervisor.plan.schema import parse_plan

@@ -2,8 +2,8 @@
 
 import pytest
 
+from swarmproof.faults.schedule import build_schedule, fault_spec, parse_fault
 from swarmproof.faults.scheduling.announcement import announce
-from swarmproof.faults.scheduling.schedule import build_schedule, fault_spec, parse_fault
 
 
 @pytest.mark.parametrize(

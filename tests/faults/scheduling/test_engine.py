@@ -8,8 +8,8 @@ from collections.abc import Callable
 import pytest
 
 from swarmproof.faults.catalogue import CATALOGUE
+from swarmproof.faults.schedule import FaultMistake, FaultSpec, build_schedule
 from swarmproof.faults.scheduling.probe import PROBE_KEY
-from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec, build_schedule
 from swarmproof.records.histories.operations import read_operations
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.systems.command.target import CommandTarget

@@ -10,8 +10,8 @@ import pytest
 
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.fault import NoEffect
+from swarmproof.faults.schedule import MAX_SCHEDULED, FaultMistake, FaultSpec, build_schedule, parse_fault
 from swarmproof.faults.scheduling.engine import FIRST_LIVE_ID, FaultRefused
-from swarmproof.faults.scheduling.schedule import MAX_SCHEDULED, FaultMistake, FaultSpec, build_schedule, parse_fault
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.systems.raft.target import RaftTarget

@@ -2,7 +2,7 @@
 
 import pytest
 
-from swarmproof.faults.scheduling.schedule import FaultMistake, parse_fault
+from swarmproof.faults.schedule import FaultMistake, parse_fault
 from swarmproof.load.scheduling.spikes import Delivery, delivered_share
 from swarmproof.load.scheduling.timing.arrivals import Arrivals, Schedule, Share
 from swarmproof.records.rates import parse_stages

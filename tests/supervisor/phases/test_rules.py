@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
+from swarmproof.faults.schedule import ScheduledFault, parse_fault
 from swarmproof.faults.scheduling.engine import FaultProgress
-from swarmproof.faults.scheduling.schedule import ScheduledFault, parse_fault
 from swarmproof.judge.outages.ending import LATE_WATCH_S, MAX_CLOSING_S, MIN_CLOSING_S, Awaited, Wait
 from swarmproof.records.clock import read_clock
 from swarmproof.records.loads.resolution import DeclaredClass, LoadOptions, resolve

@@ -7,8 +7,8 @@ import pytest
 from swarmproof import PlanError
 from swarmproof.commands.new.plan import plan_text
 from swarmproof.core.redaction import redact_data
+from swarmproof.faults.schedule import parse_fault
 from swarmproof.faults.scheduling.engine import FaultProgress
-from swarmproof.faults.scheduling.schedule import parse_fault
 from swarmproof.load.startup.arguments import LocustfileInfo
 from swarmproof.records.measurements.load_account import ClassAccount
 from swarmproof.records.run.load_info import LoadInfo

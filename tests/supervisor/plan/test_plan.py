@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.faults.scheduling.schedule import FaultSpec
+from swarmproof.faults.schedule import FaultSpec
 from swarmproof.supervisor.plan.built_in import built_in_plans, plan_files
 from swarmproof.supervisor.plan.errors import PlanError, line_of
 from swarmproof.supervisor.plan.overrides import Overrides, override

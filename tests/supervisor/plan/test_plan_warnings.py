@@ -4,7 +4,7 @@ import resource
 
 import pytest
 
-from swarmproof.faults.scheduling.schedule import build_schedule
+from swarmproof.faults.schedule import build_schedule
 from swarmproof.supervisor.plan.overrides import Overrides, override
 from swarmproof.supervisor.plan.schema import Plan, load_plan
 from swarmproof.supervisor.plan.warnings import warnings

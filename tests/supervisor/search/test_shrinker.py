@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmproof.faults.scheduling.schedule import parse_fault
+from swarmproof.faults.schedule import parse_fault
 from swarmproof.supervisor.api.result import CheckResult
 from swarmproof.supervisor.search.shrink.cases import Case, Reductions
 from swarmproof.supervisor.search.shrink.shrinker import Shrinker

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from swarmproof import PlanError
-from swarmproof.faults.scheduling.schedule import parse_fault
+from swarmproof.faults.schedule import parse_fault
 from swarmproof.supervisor.api.execution import open_plan
 from swarmproof.supervisor.plan.built_in import plan_files
 from swarmproof.supervisor.plan.fault_table import FaultTable

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from swarmproof.core.redaction import redact
 from swarmproof.core.redaction.known import forget
-from swarmproof.faults.scheduling.schedule import FaultMistake, parse_fault
+from swarmproof.faults.schedule import FaultMistake, parse_fault
 from swarmproof.supervisor.plan.errors import PlanError
 from swarmproof.supervisor.plan.fault_table import FaultTable
 from swarmproof.supervisor.plan.schema import load_plan

@@ -7,7 +7,7 @@ import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from swarmproof.faults.scheduling.schedule import parse_fault
+from swarmproof.faults.schedule import parse_fault
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.supervisor.plan.networks import choose_network
 from swarmproof.supervisor.plan.schema import parse_plan

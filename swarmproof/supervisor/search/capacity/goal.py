@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Final, NamedTuple
 
-from swarmproof.faults.scheduling.schedule import FaultSpec, parse_fault
+from swarmproof.faults.schedule import FaultSpec, parse_fault
 from swarmproof.faults.variants import implementation
 from swarmproof.judge.checks.performance.doubts import Caller, OfLimit, Outcome, decide
 from swarmproof.judge.limit_language.limit_names import METRIC_PREFIX

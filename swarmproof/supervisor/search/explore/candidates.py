@@ -10,7 +10,7 @@ from typing import Final
 
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.recipes import Hold, Recipe
-from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec, parse_fault
+from swarmproof.faults.schedule import FaultMistake, FaultSpec, parse_fault
 from swarmproof.faults.variants import implementation, variants_of
 from swarmproof.records.run.fault_traits import SPIKE
 from swarmproof.supervisor.plan.errors import PlanError

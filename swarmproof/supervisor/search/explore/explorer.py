@@ -8,7 +8,7 @@ from typing import Final
 
 from swarmproof.core.exit_codes import EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.faults.catalogue import CATALOGUE
-from swarmproof.faults.scheduling.schedule import FaultSpec
+from swarmproof.faults.schedule import FaultSpec
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.records.storage.latency_loader import LatencyLoader

@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from swarmproof.faults.recipes import Hold
-from swarmproof.faults.scheduling.schedule import FaultSpec
+from swarmproof.faults.schedule import FaultSpec
 from swarmproof.supervisor.search.explore.candidates import Candidate
 from swarmproof.supervisor.search.explore.experiments import Experiment, Order
 from swarmproof.supervisor.search.trial import Trial

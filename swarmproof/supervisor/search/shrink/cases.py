@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from swarmproof.faults.catalogue import CATALOGUE
-from swarmproof.faults.scheduling.schedule import FaultSpec
+from swarmproof.faults.schedule import FaultSpec
 from swarmproof.records.run.spike_protocol import MIN_DURATION_S
 from swarmproof.report.numbers import some
 

@@ -8,8 +8,8 @@ from pathlib import Path
 from pydantic import TypeAdapter
 
 from swarmproof.core.redaction import redact_data
+from swarmproof.faults.schedule import FaultSpec, build_schedule, parse_fault
 from swarmproof.faults.scheduling.engine import FIRST_LIVE_ID
-from swarmproof.faults.scheduling.schedule import FaultSpec, build_schedule, parse_fault
 from swarmproof.records.run.run_info import Origin, RunInfo, StoredPlan
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory, RunDirectoryError
 from swarmproof.records.storage.formats import SUMMARY_FORMAT

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmproof.faults.scheduling.schedule import MAX_SCHEDULED, FaultMistake, FaultSpec, build_schedule, parse_fault
+from swarmproof.faults.schedule import MAX_SCHEDULED, FaultMistake, FaultSpec, build_schedule, parse_fault
 
 EVERY_20S = FaultSpec("kill", "leader", every_s=20.0, jitter_s=2.0, heal_after_s=5.0)
 
