@@ -112,3 +112,22 @@ def test_they_fail_a_step_of_a_capacity_search(tmp_path, bound, hung, fails):
     store, goal = with_waits("GET /cart", range(hung)), Goal((parse("fail_ratio", bound),) if bound else ())
     window = Window(store, START_S, START_S + LENGTH_S - 1, START_S + LENGTH_S + 1)
     assert any(StepLimits(goal, window, Contents(RunDirectory(tmp_path), latency=store)).unproven()) == fails
+
+
+@pytest.mark.parametrize(
+    ("left", "tolerated", "hung", "fails"),
+    [
+        ("fail_ratio{GET /items}", (), 5, True),
+        ("fail_ratio{GET /items}", (), 2, False),
+        ("fail_ratio{GET /cart}", (), 5, False),
+        ("fail_ratio{*}", (), 5, False),
+        (None, ("GET /items",), 5, True),
+        (None, ("GET /cart",), 5, False),
+    ],
+)
+def test_a_step_keeps_the_default_limit_for_the_other_names(tmp_path, left, tolerated, hung, fails):
+    store = with_waits("GET /cart", range(hung))
+    goal = Goal((parse(left, "< 5%"),) if left else (), tolerated=tolerated)
+    window = Window(store, START_S, START_S + LENGTH_S - 1, START_S + LENGTH_S + 1)
+    breaches = StepLimits(goal, window, Contents(RunDirectory(tmp_path), latency=store)).unproven()
+    assert [breach.limit for breach in breaches] == ["fail_ratio < 1%"] * fails

@@ -13,7 +13,7 @@ from swarmproof.judge.checks.performance.stalled_limits import Delays
 from swarmproof.judge.limit_language.limits import Limit, Result
 from swarmproof.judge.limit_language.selectors import expanded, is_each, limit_on, limits_by_name
 from swarmproof.report.contents import Contents
-from swarmproof.supervisor.search.capacity.goal import Goal
+from swarmproof.supervisor.search.capacity.goal import DEFAULT_FAILURES, Goal
 from swarmproof.supervisor.search.capacity.window import Breach, Window, name_of
 
 #: Of the doubts about a figure's samples, those that fail a step, and those that leave it undecided.
@@ -32,11 +32,14 @@ class StepLimits:
 
     def unproven(self) -> Iterator[Breach]:
         """Yield the limits that were met only without what hung, or left no time. They fail the step."""
-        has_own = self.goal.tolerated or self.window.limits_failed_requests(self.goal)
-        for limit in self.goal.limits if has_own else self._limits:
+        for limit in self.goal.limits:
             for one in self._parts(limit):
                 if why := self._why(one, FAILING, Outcome.MET):
                     yield Breach(name_of(limit), why.text if one == limit else f"{one.left}: {why.text}")
+        if rest := self.window.default_samples(self.goal):
+            reading = replace(self._read(rest), outcome=Outcome.MET)
+            if why := decide(reading, Caller.CAPACITY, FAILING).why:
+                yield Breach(name_of(DEFAULT_FAILURES), why.text)
 
     def why_undecided(self, breaches: Sequence[Breach]) -> str:
         """Return why the step is undecided; "" if it is not, or if it has failed anyway."""

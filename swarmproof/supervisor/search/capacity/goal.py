@@ -9,7 +9,7 @@ from swarmproof.faults.schedule import FaultSpec, parse_fault
 from swarmproof.faults.variants import implementation
 from swarmproof.judge.checks.performance.doubts import Caller, OfLimit, Outcome, decide
 from swarmproof.judge.limit_language.limit_names import METRIC_PREFIX
-from swarmproof.judge.limit_language.limits import Limit, limit_table, read_limit
+from swarmproof.judge.limit_language.limits import DEFAULT_LIMIT, Limit, limit_table, read_limit, sides_of
 from swarmproof.judge.limit_language.query_names import query_named
 from swarmproof.judge.limit_language.selector_syntax import parse_selector
 from swarmproof.judge.observations.tolerances import parse_tolerance
@@ -17,6 +17,7 @@ from swarmproof.load.startup.plan_options import key_of
 from swarmproof.records.loads.demand import constant_rate
 from swarmproof.records.loads.profile import LoadGroup, LoadProfile
 from swarmproof.records.measurements.offered import REQUESTS, TASKS
+from swarmproof.records.measurements.request_names import covers
 from swarmproof.records.periods import parse_duration_s
 from swarmproof.records.rates import MAX_RATE_PER_S, parse_stages
 from swarmproof.supervisor.plan.errors import PlanError
@@ -24,7 +25,7 @@ from swarmproof.supervisor.plan.overrides import Overrides, override, parsed, ty
 from swarmproof.supervisor.search.variants import BasePlan
 
 #: A server that sheds load answers quickly, and would meet any limit on latency.
-DEFAULT_FAILURES: Final = read_limit("fail_ratio", "< 1%")
+DEFAULT_FAILURES: Final = read_limit(*sides_of(DEFAULT_LIMIT))
 #: The faults of `--fault` are injected so long after the start, under a light load.
 FAULT_AT_S: Final = 2.0
 #: A growing backlog shows only in three whole seconds.
@@ -87,6 +88,10 @@ class Goal:
         """The limit on failed and unanswered requests together, of the names without a limit of their own."""
         general = [one for one in self.limits if one.statistic.is_ratio and one.operation is None]
         return max(general, key=lambda one: one.value, default=DEFAULT_FAILURES)
+
+    def tolerates(self, name: str) -> bool:
+        """Whether the plan tolerates the failures of this request name."""
+        return any(covers(subject, name) for subject in self.tolerated)
 
 
 def read_goal(base: BasePlan, wishes: Wishes) -> Goal:

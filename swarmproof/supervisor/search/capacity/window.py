@@ -20,7 +20,6 @@ from swarmproof.records.measurements.histogram import Histogram, merge
 from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore
 from swarmproof.records.measurements.offered import REQUESTS, TASKS
 from swarmproof.records.measurements.refused_calls import UNNAMED
-from swarmproof.records.measurements.request_names import covers
 from swarmproof.supervisor.search.capacity.goal import DEFAULT_FAILURES, Goal
 
 #: An offered rate of 1 % above capacity adds 10 ms to response times each second. A short step would pass a generous
@@ -170,12 +169,25 @@ class Window:
         elif delivered * (self.end - self.start) < expected - spread:
             yield Breach(SHORTFALL, f"only {delivered:.4g} {goal.unit} a second {goal.outcome}")
 
-    def limits_failed_requests(self, goal: Goal) -> bool:
-        """Whether a limit replaces the default on failures for any request. That of a task or a group does not."""
+    def default_samples(self, goal: Goal) -> Samples | None:
+        """Return the requests that the default limit on failures applies to; None if none is left.
+
+        A tolerance replaces it, as does a `fail_ratio` of all requests, a name or a class, but not of a task or group.
+        """
         limits = self._failure_limits(goal)
-        of_names = (own for name, own in limits.by_name.items() if name)
-        found = itertools.chain(limits.general, *of_names, *limits.by_class.values(), *limits.by_source.values())
-        return any(limit.statistic.counts_failures for limit in found)
+
+        def is_replaced(sender: str, name: str) -> bool:
+            of_source = limits.by_source.get((sender, name), ())
+            own = (*limits.general, *limits.by_name.get(name, ()), *limits.by_class.get(sender, ()), *of_source)
+            return any(one.statistic.counts_failures for one in own) or goal.tolerates(name)
+
+        requests = set(self._requests)
+        sources = [source for source in self.store.sources() if source[1] in requests]
+        rest = [source for source in sources if not is_replaced(*source)]
+        if sources and not rest:
+            return None
+        store = self.store if rest == sources else self.store.restricted_to(rest)
+        return Samples.of(store, DEFAULT_FAILURES, [(self.start, self.until)], self.store.span())
 
     def _failures_by_limit(self, goal: Goal) -> tuple[list[Breach], int]:
         """Check the names and classes that have a limit on failures, and the remaining requests together.
@@ -184,7 +196,7 @@ class Window:
         """
         limits = self._failure_limits(goal)
         by_name = limits.by_name
-        apart = [name for name in self._requests if name in by_name or any(covers(one, name) for one in goal.tolerated)]
+        apart = [name for name in self._requests if name in by_name or goal.tolerates(name)]
         others = sorted(set(self._requests).difference(apart))
         parts = [(self._counts([name]), by_name[name], name) for name in apart if name in by_name]
         rest, allowed = self._counts(others), sum(self._counts(apart)[1:])
