@@ -57,7 +57,7 @@ def _reachable(pairs: Iterable[Import]) -> dict[str, set[str]]:
     for middle, reached in below.items():
         for names in below.values():
             if middle in names:
-                names |= reached
+                names.update(reached)
     return below
 
 
