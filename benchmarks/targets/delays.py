@@ -5,8 +5,8 @@
 Delays are in milliseconds: `constant:1`, `uniform:LOW:HIGH`, `exponential:MEAN`, `two:FIRST:SECOND:SHARE_OF_SECOND`.
 `--freeze AT:LENGTH` in seconds from the first request: nothing is read or written meanwhile, as in a long pause of a
 garbage collector. At SIGTERM the log is written, one row per request: received, chosen delay, answered (ns).
-Received is when the kernel had it, if that can be known (`load.scheduling.timing.kernel_times`): a machine that keeps this
-process from reading it does not add to the delay, as long as it is read before it is due.
+Received is when the kernel had it, if that can be known (`load.scheduling.timing.kernel_times`): a machine that keeps
+this process from reading it does not add to the delay, as long as it is read before it is due.
 
 With `--http` it answers requests without a body. Pipelined requests need a constant delay, to stay in order.
 

@@ -1,4 +1,4 @@
-"""``report.hops.jsonl``: for each second, the calls on each hop. A *hop* is all connections of one caller to one service.
+"""``hops.jsonl``: for each second, the calls on each hop. A *hop* is all connections of one caller to one service.
 
 The first line is a `Layout`, and each further one a `Row`. Services have the names of the plan's targets, or else
 their address. Times are the supervisor's monotonic clock. Rows are only appended, until a long run has so many that

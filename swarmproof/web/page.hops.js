@@ -9,7 +9,7 @@ async function showHops() {
   let parts;
   box.isLoading = true;
   try {
-    const answer = await fetch("./swarmproof/report/hops", { cache: "no-store", signal: AbortSignal.timeout(ANSWER_WITHIN_MS) });
+    const answer = await fetch("./swarmproof/hops", { cache: "no-store", signal: AbortSignal.timeout(ANSWER_WITHIN_MS) });
     if (!answer.ok) return;
     parts = await answer.json();
   } catch {

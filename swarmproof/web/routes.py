@@ -247,7 +247,7 @@ def _blueprint(environment: Environment, live: Live, base: str) -> Blueprint:
         shown = within_reach(live.examples(), read_example_logs(live.run), reach, live.faults())
         return _fresh(jsonify(examples_view(live.run, *shown, live.start_ns)))
 
-    @route("/swarmproof/report/hops")
+    @route("/swarmproof/hops")
     def hops() -> Response:
         return _fresh(jsonify(live.hop_map()))
 

@@ -1,9 +1,9 @@
 """The fast path: connections at full throttle whose replies come in order, served without touching their objects.
 
 A `FastPath` makes and records the requests of one kind (a protocol, with its options) on all connections that carry it.
-What differs between them stands in the engine's columns, by descriptor (`client.engine.state`). A connection enters when
-only one batch is in flight on it, and leaves on anything but the correct replies to all of that batch: a wrong reply,
-half a reply, a full socket, a timeout, the end of its user (`swarmproof.client.engine.stream`).
+What differs between them stands in the engine's columns, by descriptor (`client.engine.state`). A connection enters
+when only one batch is in flight on it, and leaves on anything but the correct replies to all of that batch: a wrong
+reply, half a reply, a full socket, a timeout, the end of its user (`swarmproof.client.engine.stream`).
 """
 
 from typing import Any

@@ -8,9 +8,9 @@ Where a correct reply can be written in several ways (JSON), replies that differ
 
 The moment that anything else arrives (another order, a fragment, a ping, a wrong byte) or does not arrive in time,
 everything under way moves into the connection's pending map (`move_to_pending`), and the bytes go to the session's
-parser and the client's checks as they would without all this (`client.engine.connection`): those say what is wrong. After
-a while without trouble the connection is tried as a stream again: when nothing is under way. Only a connection at full
-throttle whose server has answered in order is made to wait for that, a moment; elsewhere it would hold up requests
+parser and the client's checks as they would without all this (`client.engine.connection`): those say what is wrong.
+After a while without trouble the connection is tried as a stream again: when nothing is under way. Only a connection at
+full throttle whose server has answered in order is made to wait for that, a moment; elsewhere it would hold up requests
 whose time has come, for as long as the slowest reply takes.
 
 At full throttle a stream enters the fast path (`client.engine.fast_path`) while there is nothing to it but one batch.

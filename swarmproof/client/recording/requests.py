@@ -2,8 +2,8 @@
 
 Each ended request goes to Locust (its `request` event: the tables, the web UI, the exit code) and to our own
 recorder (three timestamps with full resolution; the outcome). While nobody but Locust's statistics listens to the
-event, those that ended well reach both in batches (`client.recording.statistics`), with the same numbers. What broke the
-protocol also goes to the violation log, with ids and bytes that have no place in Locust's tables.
+event, those that ended well reach both in batches (`client.recording.statistics`), with the same numbers. What broke
+the protocol also goes to the violation log, with ids and bytes that have no place in Locust's tables.
 
 | how it ended                         | Locust                    | latency recorder | violations |
 |---|---|---|---|

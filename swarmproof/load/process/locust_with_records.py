@@ -57,7 +57,7 @@ def main() -> None:
 
 
 def _wait_as_spare() -> None:
-    """Import Locust, then take the arguments, variables and log from standard input; see `supervisor.launcher.spare`."""
+    """Import Locust, then read the arguments, variables and log from standard input (`supervisor.launcher.spare`)."""
     with contextlib.suppress(Exception):  # the next import raises it again, into the log
         import_locust_quickly(*_SPARE_IMPORTS)
     if not (message := sys.stdin.buffer.read()):

@@ -83,7 +83,7 @@ class Customer(FastHttpUser):
 """
 #: Locust and its clients import small modules of the standard library at their first use, also without swarmproof.
 LARGE = ("swarmproof", "users", "numpy", "prometheus_client", "hpack", "asyncio", "jinja2", "plotly", "rich")
-LIVE_ROUTES = ("stats/requests", "swarmproof/live", "swarmproof/examples", "swarmproof/report/hops")
+LIVE_ROUTES = ("stats/requests", "swarmproof/live", "swarmproof/examples", "swarmproof/hops")
 
 
 def imports_of(folder, script, *arguments, requests=20, **options):
