@@ -26,15 +26,15 @@ from unittest import mock
 
 from benchmarks.long_run import measure
 from swarmproof.core.exit_codes import EXIT_INVALID
+from swarmproof.records.histories.attempts import Delivery
 from swarmproof.records.histories.block_traces import BlockTrace, StoredAttempt
-from swarmproof.records.histories.call_outcomes import Delivery
 from swarmproof.records.histories.entry_values import Values, values_of
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.ledgers import LedgerLog, Reading
 from swarmproof.records.histories.operations import INFO, OK
+from swarmproof.records.integrity.file_list import write_file_list
 from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory
-from swarmproof.records.storage.file_list import write_file_list
 from swarmproof.report.stored_verdict import StoredVerdict
 from swarmproof.report.topics.ledgers import ledgers_of
 

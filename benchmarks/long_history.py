@@ -17,10 +17,10 @@ import msgpack
 from benchmarks.long_run import STEPS, measure
 from swarmproof.core.units import NS_PER_S
 from swarmproof.records.histories.operations import COMPLETE, FLAG_FINAL, FORMAT_VERSION, INVOKE, MAGIC
+from swarmproof.records.integrity.file_list import write_file_list
 from swarmproof.records.measurements.latency import OK, LatencyLog, LatencyRecorder
 from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory
-from swarmproof.records.storage.file_list import write_file_list
 
 BUDGET_MB: Final = 1_000
 #: How much the time for each operation may grow from one size to the next.

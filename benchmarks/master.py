@@ -35,7 +35,7 @@ import psutil
 
 from benchmarks.replayed_workers import HOST_NAME, MASTER_FOLDER, Replay
 from swarmproof.records.measurements.latency import clock_of_run
-from swarmproof.records.merging.merged_file import MergedLatency
+from swarmproof.records.measurements.latency.merged_file import MergedLatency
 from swarmproof.records.run_directory import RunDirectory
 
 MAX_CPU_RATIO: Final = 2.0

@@ -41,11 +41,11 @@ lazy from swarmproof.judge.foreign.events import Event
 lazy from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check
 lazy from swarmproof.records.histories.operations import HistoryError
 lazy from swarmproof.records.run.fault_traits import FaultWording
+lazy from swarmproof.records.store_activity import StoreActivity
 lazy from swarmproof.records.workloads import WorkloadSpec
 lazy from swarmproof.targets.base import Member
 lazy from swarmproof.targets.runtime.errors import TargetError
 lazy from swarmproof.targets.simple_cluster import NodeLayout, SimpleCluster
-lazy from swarmproof.targets.stores.activity import StoreActivity
 lazy from swarmproof.targets.stores.options import StoreOption
 lazy from swarmproof.targets.stores.store import Node, NotDone, Preflight, Standing, Store
 lazy from swarmproof.targets.stores.systems import CLOCK, DATA, LEADER, PEER_LINKS, Scheme, System

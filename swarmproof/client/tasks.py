@@ -1,8 +1,8 @@
 """The task loop of our users."""
 
+from swarmproof.core.script_objects import attribute_of
 from swarmproof.load.locust_adapter.task_loop import TaskLoop
 from swarmproof.load.scheduling.timing.open_load import OpenPace
-from swarmproof.load.tracking.script_objects import attribute_of
 
 
 class Tasks(TaskLoop):

@@ -32,6 +32,7 @@ from swarmproof.client.engine.turns import turns_of
 from swarmproof.client.recording.failures import ConnectFailed
 from swarmproof.client.recording.requests import Recording
 from swarmproof.client.tasks import Tasks
+from swarmproof.core.network.addresses import Host
 from swarmproof.core.open_files import raise_descriptor_limit
 from swarmproof.load import options
 from swarmproof.load.locust_adapter.environment.state import EnvironmentState
@@ -56,7 +57,7 @@ from swarmproof.load.scheduling.timing.ramp_up import RampUpFreezer
 from swarmproof.load.script.user_census import note_end
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.protocols.errors import LocalProtocolError
-from swarmproof.protocols.host import Host, parse_host
+from swarmproof.protocols.host import parse_host
 from swarmproof.protocols.host_forms import without_tls
 
 logger = logging.getLogger(__name__)

@@ -12,8 +12,8 @@ from swarmproof.supervisor.api.startup import import_quickly
 lazy from swarmproof.commands.runs import compare_runs, renew_exports, report_runs, trend_of_paths
 lazy from swarmproof.judge.claims import known_claims
 lazy from swarmproof.judge.observations.tolerances import parse_tolerance
+lazy from swarmproof.records.integrity.damage import open_salvaged
 lazy from swarmproof.records.run_directory import RunDirectory, follow_latest
-lazy from swarmproof.records.storage.damage import open_salvaged
 lazy from swarmproof.report.outcome import check_path
 lazy from swarmproof.report.outcome import export as export_history
 lazy from swarmproof.report.text.printer import Printer

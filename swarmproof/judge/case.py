@@ -37,12 +37,16 @@ from swarmproof.judge.read_back import ReadBack
 from swarmproof.judge.run_events import RunEvents, gathered, run_events
 from swarmproof.judge.verdict import Examined, plural
 from swarmproof.records.clocks import read_clocks
+from swarmproof.records.derived.reach import FaultReach
+from swarmproof.records.derived.spikes import with_spikes
 from swarmproof.records.histories.history import user_operations
 from swarmproof.records.histories.ledgers import LEDGER
-from swarmproof.records.loads.spikes import with_spikes
+from swarmproof.records.integrity.damage import cross_check, needs_cross_check, note_short_histories, open_salvaged
+from swarmproof.records.integrity.file_list import record_files
 from swarmproof.records.measurements.breakers import read_breakers
 from swarmproof.records.measurements.evidence import OTHERS
 from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.latency.loader import LatencyLoader
 from swarmproof.records.measurements.request_names import ADVICE, is_folded
 from swarmproof.records.measurements.violations import Violation, read_violations
 from swarmproof.records.run.existing_clusters import CLUSTERS_JSON, ExistingCluster, read_clusters
@@ -50,14 +54,10 @@ from swarmproof.records.run.faults import FaultPeriod, FaultRecord, read_faults
 from swarmproof.records.run.leadership import Leader, read_leaders
 from swarmproof.records.run.load_kinds import SETUP_NOT_REPEATED
 from swarmproof.records.run.observations import Observation, read_observations
-from swarmproof.records.run.reach import FaultReach
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run.traffic import TRAFFIC_JSON, Traffic, read_traffic
 from swarmproof.records.run_directory import VERDICT_JSON, RunDirectory, RunDirectoryError
-from swarmproof.records.storage.damage import cross_check, needs_cross_check, note_short_histories, open_salvaged
-from swarmproof.records.storage.file_list import record_files
 from swarmproof.records.storage.formats import OBSERVATIONS_FORMAT, check_run_formats
-from swarmproof.records.storage.latency_loader import LatencyLoader
 from swarmproof.records.storage.salvage import SalvagedRun, salvaging
 from swarmproof.records.workloads import installed, is_declared
 

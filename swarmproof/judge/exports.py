@@ -29,13 +29,13 @@ from swarmproof.records.histories.jsonl import HEADER, read_jsonl, write_gap, wr
 from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.histories.operations import HistoryError, Operation, read_operations
 from swarmproof.records.marks import later_marks
+from swarmproof.records.measurements.latency.loader import LatencyLoader
 from swarmproof.records.run import old_texts
 from swarmproof.records.run.faults import FaultPeriod
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.storage.formats import EXPORT_FORMAT
-from swarmproof.records.storage.latency_loader import LatencyLoader
 from swarmproof.records.storage.saved_files import opened_as_utf8
 
 #: Far above the numbers that processes give their clients.

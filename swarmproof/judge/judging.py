@@ -46,12 +46,12 @@ from swarmproof.judge.weighing import apply_rulings
 from swarmproof.records.histories.jsonl import JsonLines
 from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.histories.operations import HistoryError, Operation
+from swarmproof.records.integrity.damage import open_salvaged
+from swarmproof.records.measurements.latency.loader import LatencyLoader
 from swarmproof.records.run.load_kinds import INTERNAL_ERROR
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run.service_kinds import EXIT, FAILED_HARNESS
 from swarmproof.records.run_directory import COUNTEREXAMPLE_JSON, VERDICT_JSON, RunDirectory, RunDirectoryError
-from swarmproof.records.storage.damage import open_salvaged
-from swarmproof.records.storage.latency_loader import LatencyLoader
 from swarmproof.records.storage.replacing import Replacement, replacing
 lazy from swarmproof.judge.checks.consistency import beside_keys
 

@@ -10,8 +10,8 @@ from struct import Struct
 from typing import Final, NamedTuple
 from urllib.parse import unquote_to_bytes
 
+from swarmproof.core.network.grpc_codes import Code
 from swarmproof.protocols.errors import RemoteProtocolError
-from swarmproof.protocols.grpc_codes import Code
 from swarmproof.protocols.http2.compression import Field, encode_field, encode_name, encode_value
 from swarmproof.protocols.http2.fields import CONNECTION_FIELDS
 

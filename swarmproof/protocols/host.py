@@ -13,9 +13,10 @@ All except gRPC take several addresses: ws://n1:8080,n2:8080/path. IPv6 addresse
 
 import re
 from collections.abc import Callable
-from typing import Final, NamedTuple
+from typing import Final
 from urllib.parse import urlsplit
 
+from swarmproof.core.network.addresses import Host
 from swarmproof.protocols.errors import LocalProtocolError
 
 # More nodes than any cluster here has; a longer list is a mistake in a script.
@@ -40,24 +41,6 @@ _SINGLE_ADDRESS: Final = frozenset({"grpc", "grpcs"})
 
 class BadHost(LocalProtocolError, ValueError):
     """A host that names no target. Its text is one sentence with an example of what would."""
-
-
-class Host(NamedTuple):
-    """`scheme` as listed above; `addresses` at least one (host, port); `path` "", "/path?query" or "?query"."""
-
-    scheme: str
-    addresses: list[tuple[str, int]]
-    path: str
-
-    @property
-    def url(self) -> str:
-        """The host written out again, as a user would give it."""
-        return f"{self.scheme}://{','.join(format_address(*pair) for pair in self.addresses)}{self.path}"
-
-
-def format_address(host: str, port: int) -> str:
-    """`host:port`, an IPv6 host in brackets."""
-    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 
 def parse_host(text: str) -> Host:

@@ -13,10 +13,10 @@ from swarmproof.records.breakdown.figures import Figures
 from swarmproof.records.breakdown.table import Breakdown, breakdown_of
 from swarmproof.records.measurements.hlog import write_hlog
 from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.latency.loader import LatencyLoader
 from swarmproof.records.plain_text import write_csv
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import LATENCY_HLOG, REQUESTS_CSV, REQUESTS_JSON, RunDirectory
-from swarmproof.records.storage.latency_loader import LatencyLoader
 
 
 def write_tables(run: RunDirectory, store: LatencyStore) -> None:

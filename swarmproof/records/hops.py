@@ -19,7 +19,7 @@ from swarmproof.core.yielding import interruptible
 from swarmproof.records.run.traffic import UNIDENTIFIED
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError, write_atomically
 from swarmproof.records.storage.formats import HOPS_FORMAT
-from swarmproof.targets.stores.activity import StoreActivity
+from swarmproof.records.store_activity import StoreActivity
 
 HOPS_JSONL: Final = HOPS_FORMAT.files
 
@@ -31,6 +31,8 @@ AGE_CLASSES: Final = 13
 MAX_ROWS: Final = 2400
 #: These are never joined: the first rows are the baseline of most faults, and the last ones show the end.
 _FIRST_ROWS, _LAST_ROWS = 60, 300
+#: A TLS handshake with its closing message takes at most so many segments of the caller.
+HANDSHAKE_SEGMENTS: Final = 3
 
 
 class Hop(NamedTuple):

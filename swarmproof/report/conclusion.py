@@ -17,6 +17,9 @@ from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.judging import judge_run, judge_under_locust, write_verdict
 from swarmproof.judge.outages.costs import write_outages
 from swarmproof.records.histories.operations import HistoryError
+from swarmproof.records.integrity.damage import open_salvaged
+from swarmproof.records.integrity.file_list import RECORDS_JSON, write_file_list
+from swarmproof.records.measurements.latency.loader import LatencyLoader
 from swarmproof.records.run.load_info import LoadInfo, LocustExit
 from swarmproof.records.run.run_info import RunInfo, Spread, update_load_info, update_run_info
 from swarmproof.records.run_directory import (
@@ -30,9 +33,6 @@ from swarmproof.records.run_directory import (
     RunDirectoryError,
     write_atomically,
 )
-from swarmproof.records.storage.damage import open_salvaged
-from swarmproof.records.storage.file_list import RECORDS_JSON, write_file_list
-from swarmproof.records.storage.latency_loader import LatencyLoader
 from swarmproof.records.storage.replacing import EARLIER, set_aside
 from swarmproof.records.storage.salvage import SalvagedRun
 from swarmproof.report.contents import Contents, read_contents

@@ -17,13 +17,16 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.deadline import recovery_deadline
 from swarmproof.judge.verdict import Amendments, Verdict
 from swarmproof.records.breakdown.table import Breakdown, breakdown_of
+from swarmproof.records.derived.reach import FaultReach
 from swarmproof.records.examples.stored import Example, read_examples
 from swarmproof.records.histories.operations import HistoryError
 from swarmproof.records.hops import HopRecord, read_hops
+from swarmproof.records.integrity.damage import needs_cross_check, open_salvaged
 from swarmproof.records.marks import MARKS_JSONL
 from swarmproof.records.measurements.breakers import Breakers, read_breakers
 from swarmproof.records.measurements.evidence import UNREPORTED
 from swarmproof.records.measurements.latency import FAILED, LatencyStore
+from swarmproof.records.measurements.latency.loader import LatencyLoader
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.measurements.violations import Violation, read_violations
 from swarmproof.records.run.faults import FaultRecord, read_faults_and_spikes
@@ -31,7 +34,6 @@ from swarmproof.records.run.leadership import Leader, read_leaders
 from swarmproof.records.run.observations import Observation, read_observations
 from swarmproof.records.run.phases import TERMINATED, WARM_UP, phases_between
 from swarmproof.records.run.progress import read_totals
-from swarmproof.records.run.reach import FaultReach
 from swarmproof.records.run.resources import RESOURCES_JSONL, ResourceReader, ServiceUsage
 from swarmproof.records.run.run_info import RunInfo, Spread
 from swarmproof.records.run.service_kinds import EXIT
@@ -45,9 +47,7 @@ from swarmproof.records.run_directory import (
     RunDirectory,
     RunDirectoryError,
 )
-from swarmproof.records.storage.damage import needs_cross_check, open_salvaged
 from swarmproof.records.storage.formats import check_run_formats
-from swarmproof.records.storage.latency_loader import LatencyLoader
 from swarmproof.records.storage.salvage import SalvagedRun
 from swarmproof.report.changes.table import ChangeTable, change_table
 from swarmproof.report.elections.measuring import Election, measure_elections

@@ -14,6 +14,7 @@ from swarmproof.judge.exports import write_export
 from swarmproof.judge.files import judge_file
 from swarmproof.judge.judging import draft_verdict, judge_run, replaced_claims
 from swarmproof.judge.rechecking.amended import recheck
+from swarmproof.records.measurements.latency.loader import LatencyLoader
 from swarmproof.records.run_directory import (
     JUNIT_XML,
     REPORT_HTML,
@@ -22,7 +23,6 @@ from swarmproof.records.run_directory import (
     RunDirectoryError,
 )
 from swarmproof.records.storage.formats import check_run_formats
-from swarmproof.records.storage.latency_loader import LatencyLoader
 from swarmproof.records.storage.replacing import Kept, replacing, write_output
 from swarmproof.report.contents import BROKEN, Contents, read_contents
 from swarmproof.report.json_values import mapping

@@ -14,6 +14,8 @@ from swarmproof.faults.schedule import ScheduledFault
 from swarmproof.load.startup.settings import describe_ignored
 from swarmproof.records.exports import missing_exports_warning, write_exports
 from swarmproof.records.histories.operations import HistoryError
+from swarmproof.records.integrity.file_list import RECORDS_JSON
+from swarmproof.records.measurements.latency.loader import LatencyLoader
 from swarmproof.records.prometheus import PROMETHEUS_JSON
 from swarmproof.records.run.observations import Observation, append_observation
 from swarmproof.records.run.phases import TERMINATED, CurrentPhase, Ending
@@ -39,8 +41,6 @@ from swarmproof.records.run_directory import (
     RunDirectoryError,
 )
 from swarmproof.records.step_progress import publishing
-from swarmproof.records.storage.file_list import RECORDS_JSON
-from swarmproof.records.storage.latency_loader import LatencyLoader
 from swarmproof.report.contents import Contents
 from swarmproof.report.preloading import preload_conclusion
 from swarmproof.report.text.printer import Printer

@@ -5,7 +5,7 @@ import threading
 from collections.abc import Callable
 
 from swarmproof.core.machine_errors import machine_failure
-from swarmproof.records.internal_errors import InternalError
+from swarmproof.records.run.internal_errors import InternalError
 from swarmproof.records.run.observations import append_observation
 from swarmproof.records.run_directory import RunDirectory
 

@@ -10,6 +10,7 @@ from urllib.parse import urlsplit
 from swarmproof.core.redaction import redact
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.run_info import Absence
+from swarmproof.records.store_activity import StoreActivity
 from swarmproof.targets.clocks import NodeClock
 from swarmproof.targets.disks import Names, remove_disks
 from swarmproof.targets.fuse.disk import Disk
@@ -25,7 +26,6 @@ from swarmproof.targets.runtime.node import Node, NodeSpec, Runtime
 from swarmproof.targets.runtime.process import ChildProcess, LocalRuntime
 from swarmproof.targets.runtime.sockets.loopback import LOOPBACK as LOOPBACK  # noqa: PLC0414
 from swarmproof.targets.runtime.sockets.loopback import accepts as accepts  # noqa: PLC0414
-from swarmproof.targets.stores.activity import StoreActivity
 from swarmproof.targets.stores.advice import Advice
 from swarmproof.targets.stores.systems import CLOCK, SYSTEMS
 

@@ -28,12 +28,12 @@ from swarmproof.load.locust_adapter.output import edit_template_arguments, error
 from swarmproof.load.locust_adapter.web.application import wrap_view
 from swarmproof.load.options.own import is_planned
 from swarmproof.load.web_guard.login import is_let_in
+from swarmproof.records.derived.reach import FaultReach
 from swarmproof.records.examples.logs import read_example_logs
 from swarmproof.records.marks import MarkError, mark_now
 from swarmproof.records.periods import parse_duration_s
 from swarmproof.records.plain_text import write_csv
 from swarmproof.records.run import old_texts
-from swarmproof.records.run.reach import FaultReach
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run_directory import REPORT_HTML
 from swarmproof.report.pages.locust_sections import locust_sections, tables_html

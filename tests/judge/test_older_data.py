@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
+from swarmproof.core.network.addresses import Host
 from swarmproof.judge import INVALID, UNKNOWN, VALID, judge
 from swarmproof.judge.exports import write_export
 from swarmproof.judge.files import judge_file
-from swarmproof.protocols.host import Host
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.operations import OperationLog
 from swarmproof.records.histories.writers import Writer

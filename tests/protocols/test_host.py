@@ -4,8 +4,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from swarmproof.core.network.addresses import Host, format_address
 from swarmproof.protocols.errors import LocalProtocolError
-from swarmproof.protocols.host import BadHost, Host, format_address, parse_host
+from swarmproof.protocols.host import BadHost, parse_host
 
 
 @pytest.mark.parametrize(

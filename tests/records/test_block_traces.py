@@ -2,8 +2,8 @@
 
 import pytest
 
+from swarmproof.records.histories.attempts import Delivery, ServerAnswer
 from swarmproof.records.histories.block_traces import GRPC_OK, BlockTrace, Ending, StoredAttempt
-from swarmproof.records.histories.call_outcomes import Answer, Delivery
 from swarmproof.records.histories.ledgers import trace_of
 from swarmproof.records.histories.operations import HistoryError
 
@@ -20,7 +20,7 @@ def post(status=None, delivery=Delivery.ANSWERED, path="/a", **fields):
         ("POST /a -> 307 -> 200 (failed)", BlockTrace((post(200, failed=True, hops=(307,)),))),
         ("POST /a -> 303 to /b; POST /b -> OK", BlockTrace((post(303, location="/b"), post(GRPC_OK, path="/b")))),
         ("3 earlier; POST /a -> not sent", BlockTrace((post(None, Delivery.NOT_SENT),), omitted=3)),
-        ("POST /a -> ok; acknowledged by the script", BlockTrace((post(answer=Answer.REPLY),), by_script=True)),
+        ("POST /a -> ok; acknowledged by the script", BlockTrace((post(answer=ServerAnswer.REPLY),), by_script=True)),
         ("another thread -> not observed", BlockTrace((StoredAttempt("", "another thread", None),))),
         ("ended by GreenletExit", BlockTrace((), Ending.STOPPED, "GreenletExit")),
         ("ended by KeyError", BlockTrace((), Ending.RAISED, "KeyError")),
@@ -32,7 +32,7 @@ def test_old_and_new_records_have_the_same_fields(text, trace):
 
 
 def test_a_name_that_looks_like_a_result_is_only_a_name():
-    trace = BlockTrace((post(path='é" -> 201; ended by GreenletExit', answer=Answer.ERROR, code="x, 200"),))
+    trace = BlockTrace((post(path='é" -> 201; ended by GreenletExit', answer=ServerAnswer.ERROR, code="x, 200"),))
     assert trace_of(trace.pack()) == trace
 
 

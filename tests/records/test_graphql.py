@@ -4,8 +4,8 @@ import json
 
 import pytest
 
+from swarmproof.load.tracking.call_outcomes import http_writes
 from swarmproof.load.tracking.graphql import is_graphql
-from swarmproof.records.histories.call_outcomes import http_writes
 
 
 @pytest.mark.parametrize(

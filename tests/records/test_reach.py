@@ -4,9 +4,9 @@ from typing import Any
 
 import pytest
 
+from swarmproof.records.derived.reach import FaultReach
 from swarmproof.records.measurements.latency import OK, LatencyRecorder, LatencyStore
 from swarmproof.records.run.faults import FaultRecord
-from swarmproof.records.run.reach import FaultReach
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run.traffic import addresses_in_host
 

@@ -6,13 +6,13 @@ from types import SimpleNamespace
 import pytest
 
 from swarmproof.core.details import DETAILS_VARIABLE
+from swarmproof.core.network.addresses import Host
 from swarmproof.judge.answers import Value
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.public_check import as_check
 from swarmproof.judge.verdict import Verdict
 from swarmproof.load.startup.script_output import MARK, ScriptOutput
-from swarmproof.protocols.host import Host
 from swarmproof.records.histories.writers import Writer
 from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder

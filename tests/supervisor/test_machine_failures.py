@@ -13,7 +13,7 @@ from swarmproof.judge import judge, kinds
 from swarmproof.judge.answers import decide, harness_error
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.questions import HARNESS_ERROR, INVALID, UNKNOWN
-from swarmproof.records.internal_errors import InternalErrors, log_text
+from swarmproof.load.tracking.internal_errors import InternalErrors, log_text
 from swarmproof.records.run.load_kinds import INTERNAL_ERROR, MACHINE_FAILURE
 from swarmproof.supervisor.launcher.last_words import why_not_loaded
 from swarmproof.targets.runtime.sockets.loopback import accepts

@@ -8,12 +8,12 @@ from gevent import getcurrent
 
 from swarmproof.client.base import BaseClient
 from swarmproof.client.recording.failures import ConnectFailed, ReplyTimeout, ScriptTimeout
+from swarmproof.core.script_objects import attribute_of
 from swarmproof.load.locust_adapter.task_starts import note_request, note_request_end
 from swarmproof.load.scheduling.timing.open_load import OpenPace
 from swarmproof.load.scheduling.timing.pace import REFUSED_PAUSE_S, Pace, end_wait
 from swarmproof.load.tracking.lineage import lineage
 from swarmproof.load.tracking.recorder import recorder
-from swarmproof.load.tracking.script_objects import attribute_of
 from swarmproof.load.tracking.stream_life import StreamLife, never_began
 from swarmproof.records.measurements.violations import SHAPE
 from swarmproof.users.grpc.failures import BadStatus, Cancelled, GivenUp, Malformed

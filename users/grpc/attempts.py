@@ -4,9 +4,10 @@ import functools
 import sys
 from time import monotonic_ns
 
+from swarmproof.core.network.grpc_codes import is_standard_read
 from swarmproof.load.tracking.call_log import CallLog, current_log
-from swarmproof.protocols.grpc_codes import is_standard_read
-from swarmproof.records.histories.call_outcomes import GRPC, Answer, CallOutcome, Delivery, Kind, peer_of
+from swarmproof.load.tracking.call_outcomes import GRPC, CallKind, CallOutcome, peer_of
+from swarmproof.records.histories.attempts import Delivery, ServerAnswer
 from swarmproof.users.grpc.failures import BadStatus, Cancelled, status_of
 from swarmproof.users.grpc.rpc import Method, Rpc
 
@@ -26,7 +27,7 @@ class ObservedCall:
     """Only a status that the server has sent is an answer: the client's own UNAVAILABLE may follow an applied write."""
 
     def __init__(self, log: CallLog, path: str) -> None:
-        outcome = CallOutcome(Kind.GRPC, GRPC, path, path, monotonic_ns(), only_reads=only_reads(path))
+        outcome = CallOutcome(CallKind.GRPC, GRPC, path, path, monotonic_ns(), only_reads=only_reads(path))
         outcome.delivery = Delivery.UNSEEN
         self._log, self._outcome = log, log.add(outcome)
 
@@ -36,7 +37,7 @@ class ObservedCall:
     def on_end(self, rpc: Rpc) -> None:
         outcome, failure = self._outcome, rpc.failure
         if failure is None or isinstance(failure, BadStatus):
-            outcome.answer = Answer.REPLY if failure is None else Answer.ERROR
+            outcome.answer = ServerAnswer.REPLY if failure is None else ServerAnswer.ERROR
             outcome.code, outcome.peer = int(status_of(failure)[0]), peer_of(rpc.connection.sock)
             delivery = Delivery.ANSWERED
         elif not rpc.may_be_applied:

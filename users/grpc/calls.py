@@ -10,9 +10,9 @@ import gevent
 import grpc
 from locust.exception import RescheduleTask
 
+from swarmproof.core.network.grpc_codes import Code
+from swarmproof.load.tracking.lineage import note_loss
 from swarmproof.protocols.grpc import Metadatum, metadata_in
-from swarmproof.protocols.grpc_codes import Code
-from swarmproof.records.measurements.evidence import note_loss
 from swarmproof.users.grpc.accounts import Accounts
 from swarmproof.users.grpc.background import BackgroundRpc
 from swarmproof.users.grpc.failures import CallFailure, Cancelled, GivenUp, status_of

@@ -12,11 +12,11 @@ import gevent
 import grpc
 from gevent import getcurrent
 
+from swarmproof.core.network.grpc_codes import Code
 from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.load.tracking.call_log import LISTENERS
 from swarmproof.protocols.grpc import frame_message, metadata_fields, request_head
-from swarmproof.protocols.grpc_codes import Code
 from swarmproof.protocols.http2.compression import encode_field
 from swarmproof.users.grpc.accounts import Accounts
 from swarmproof.users.grpc.attempts import observer_for

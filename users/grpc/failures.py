@@ -11,10 +11,10 @@ from swarmproof.client.recording.failures import (
     UserCodeRaised,
 )
 from swarmproof.client.recording.servers_words import servers_words
+from swarmproof.core.network.grpc_codes import Code
 from swarmproof.core.redaction.names import HIDDEN, may_be_secret
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.grpc import CODE_OF_RESET, TOO_LARGE
-from swarmproof.protocols.grpc_codes import Code
 from swarmproof.protocols.http2.compression import Decoder
 from swarmproof.records.measurements.violations import SHAPE
 

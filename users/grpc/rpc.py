@@ -9,6 +9,7 @@ from gevent import Timeout
 
 from swarmproof.client.connections.http2 import MAX_MOVES, Exchange, StreamRefused, StreamReset, Unprocessed
 from swarmproof.client.recording.failures import ReplyTimeout, RequestFailure
+from swarmproof.core.network.grpc_codes import Code
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.grpc import (
     CODE_OF_HTTP_STATUS,
@@ -18,7 +19,6 @@ from swarmproof.protocols.grpc import (
     status_in,
     timeout_field,
 )
-from swarmproof.protocols.grpc_codes import Code
 from swarmproof.protocols.http2.compression import Field
 from swarmproof.users.grpc.failures import (
     BadStatus,

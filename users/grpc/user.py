@@ -11,10 +11,10 @@ from swarmproof.client.base import BaseClient, hurries
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.recording.failures import RequestFailure
 from swarmproof.client.user import ProtocolUser
+from swarmproof.core.network.addresses import Host
 from swarmproof.load import options
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.grpc import MAX_MESSAGE_BYTES
-from swarmproof.protocols.host import Host
 from swarmproof.users.grpc.accounts import LoadAccounts
 from swarmproof.users.grpc.server import Server, tls_context
 lazy from swarmproof.users.grpc.channel import Channel

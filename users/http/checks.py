@@ -6,8 +6,8 @@ from typing import Any, Final
 
 from swarmproof.client.recording.expectations import Wrong
 from swarmproof.client.recording.failures import CheckFailed, RequestFailure
+from swarmproof.load.tracking.internal_errors import bookkeeping, internal_errors
 from swarmproof.load.tracking.recorder import recorder
-from swarmproof.records.internal_errors import bookkeeping, internal_errors
 from swarmproof.records.measurements.violations import PAYLOAD, STATUS
 from swarmproof.users.http import expect as expectations
 from swarmproof.users.http.caches import HINT, Sighting, may_be_cached

@@ -9,14 +9,14 @@ from gevent import getcurrent
 from swarmproof.client.connections.call import Call
 from swarmproof.client.recording.failures import ConnectionLost, ReplyTimeout
 from swarmproof.client.recording.requests import EPOCH_OFFSET_S, Recording
+from swarmproof.core.script_objects import attribute_of
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.load.locust_adapter.environment.state import EnvironmentState
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.tracking.greenlet_state import greenlet_state
+from swarmproof.load.tracking.internal_errors import internal_errors
 from swarmproof.load.tracking.recorder import Recorded, recorder
-from swarmproof.load.tracking.script_objects import attribute_of
 from swarmproof.load.tracking.task_failures import note_task_failure
-from swarmproof.records.internal_errors import internal_errors
 from swarmproof.records.measurements.latency import FAILED, NO_RESPONSE, OK
 from swarmproof.records.measurements.metrics import TIME
 from swarmproof.records.service.rhythm import LONG_NS

@@ -14,10 +14,10 @@ from swarmproof.load.locust_adapter.http_clients.raised_blocks import fail_if_un
 from swarmproof.load.locust_adapter.http_clients.session_calls import leave_observed, note_decision
 from swarmproof.load.locust_adapter.listeners import ENDINGS
 from swarmproof.load.locust_adapter.runtime.hidden_exceptions import note_hidden_exception
+from swarmproof.load.tracking.call_outcomes import CallOutcome
 from swarmproof.load.tracking.lineage import note_failure
 from swarmproof.load.tracking.stream_life import StreamLife
 from swarmproof.load.tracking.user_life import count_redirect
-from swarmproof.records.histories.call_outcomes import CallOutcome
 from swarmproof.records.service.control_counts import control_counts
 from swarmproof.users.http.recording import HttpRecording, epoch_s
 

@@ -22,7 +22,7 @@ from swarmproof.load.tracking.latest_reply import LATEST_REPLY
 from swarmproof.load.tracking.redirect_steps import FOLLOWING, count_step
 from swarmproof.load.tracking.stream_life import never_began
 from swarmproof.load.tracking.user_life import count_redirect
-from swarmproof.records.histories.call_outcomes import READING
+from swarmproof.records.histories.attempts import READING
 from swarmproof.records.service.control_counts import control_counts
 from swarmproof.users.http.checks import judge
 from swarmproof.users.http.expect import check_form, names_status

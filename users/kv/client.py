@@ -34,10 +34,10 @@ from swarmproof.client.recording.failures import (
 )
 from swarmproof.client.recording.requests import Recording, ends_a_user
 from swarmproof.client.recording.servers_words import servers_words
+from swarmproof.core.network.addresses import Host
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load import options
 from swarmproof.load.tracking.recorder import recorder
-from swarmproof.protocols.host import Host
 from swarmproof.protocols.kv import (
     APPEND,
     BUSY,

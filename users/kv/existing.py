@@ -17,6 +17,7 @@ import gevent
 from locust import User, events
 from locust.env import Environment
 
+from swarmproof.core.network.addresses import Host
 from swarmproof.core.process_identity import identify
 from swarmproof.core.redaction import redact
 from swarmproof.load import options
@@ -27,7 +28,6 @@ from swarmproof.load.locust_adapter.listeners import listeners_of, prepend_liste
 from swarmproof.load.options.own import own_option
 from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.protocols.errors import LocalProtocolError
-from swarmproof.protocols.host import Host
 from swarmproof.records.histories.writers import Writer
 from swarmproof.records.run.existing_clusters import (
     KEEP,

@@ -17,10 +17,10 @@ from swarmproof.client.recording.failures import (
     ReplyTimeout,
     ServerRefused,
 )
+from swarmproof.core.network.addresses import Host
 from swarmproof.core.registry import load_class
 from swarmproof.load import options
 from swarmproof.protocols.errors import LocalProtocolError
-from swarmproof.protocols.host import Host
 from swarmproof.protocols.kv import KvReply, KvRequest
 from swarmproof.targets.stores.address import Login, parse_store_host
 from swarmproof.targets.stores.schemes import known_schemes, resolve_scheme, scheme_of, store_class

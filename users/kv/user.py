@@ -9,11 +9,11 @@ from locust import events
 from locust.env import Environment
 
 from swarmproof.client.user import ProtocolUser
+from swarmproof.core.network.addresses import Host
 from swarmproof.load import options
 from swarmproof.load.locust_adapter.environment.parts import available_classes
 from swarmproof.load.options.own import own_name
 from swarmproof.load.scheduling.timing.pace import Pace
-from swarmproof.protocols.host import Host
 from swarmproof.protocols.kv import OK, KvReply
 from swarmproof.records.durations import parse_duration_s
 from swarmproof.records.histories.operations import OperationLog

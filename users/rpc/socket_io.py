@@ -10,12 +10,12 @@ from swarmproof.client.calls.answers import Answer
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.recording.expectations import ANY
 from swarmproof.client.recording.failures import RequestFailure, ServerError
+from swarmproof.core.network.addresses import Host
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.options import OptionMistake
 from swarmproof.protocols.calls.messages import error_reply
 from swarmproof.protocols.calls.socket_io import SocketIOCodec, event_name
 from swarmproof.protocols.errors import AccessDenied, LocalProtocolError, RemoteProtocolError
-from swarmproof.protocols.host import Host
 from swarmproof.users.rpc.credentials import read_credentials
 from swarmproof.users.rpc.sessions import WebSocketRpcSession
 from swarmproof.users.rpc.user import RpcClient, RpcUser

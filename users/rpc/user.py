@@ -13,13 +13,13 @@ from swarmproof.client.connections.request_ids import SmallIds
 from swarmproof.client.connections.session import Session
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.recording.expectations import ANY
+from swarmproof.core.network.addresses import Host
 from swarmproof.core.redaction.messages import secrets_in_headers
 from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.core.redaction.shared_logins import remember_login
 from swarmproof.load import options
 from swarmproof.protocols.calls.codec import MessageCodec
 from swarmproof.protocols.calls.framing import Framing
-from swarmproof.protocols.host import Host
 from swarmproof.users.rpc.sessions import StreamRpcSession, WebSocketRpcSession
 from swarmproof.users.websocket.user import WebSocketUser
 

@@ -8,13 +8,13 @@ from typing import Any, ClassVar
 from locust import User, events
 from locust.env import Environment
 
+from swarmproof.core.network.addresses import Host
 from swarmproof.core.registry import PluginError
 from swarmproof.load import options
 from swarmproof.load.locust_adapter.listeners import listeners_of
 from swarmproof.load.options import OptionMistake
 from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.protocols.errors import LocalProtocolError
-from swarmproof.protocols.host import Host
 from swarmproof.protocols.kv import APPEND, DELETE, GET, PUT
 from swarmproof.records.workloads import KEYS, SPECS, needed_methods
 from swarmproof.targets.stores.address import Login, parse_store_host

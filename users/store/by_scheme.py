@@ -6,9 +6,10 @@ from typing import Any
 from locust.env import Environment
 
 from swarmproof.client.base import BaseClient
+from swarmproof.core.network.addresses import Host
 from swarmproof.load import options
 from swarmproof.protocols.errors import LocalProtocolError
-from swarmproof.protocols.host import Host, parse_host
+from swarmproof.protocols.host import parse_host
 from swarmproof.targets.stores.address import Login
 from swarmproof.targets.stores.schemes import load_schemes, resolve_scheme, store_class
 from swarmproof.targets.stores.store import Store

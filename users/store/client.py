@@ -17,7 +17,7 @@ lazy from locust import User
 
 from swarmproof.client.recording.failures import ConnectFailed, ReplyTimeout
 from swarmproof.client.recording.servers_words import servers_words
-from swarmproof.protocols.host import Host
+from swarmproof.core.network.addresses import Host
 from swarmproof.protocols.kv import CAS_FAILED, NOT_FOUND, NOT_LEADER, OK, UNKNOWN, KvReply, KvRequest
 from swarmproof.records.histories.operations import CONDITION_FAILED, FAIL
 from swarmproof.targets.stores.answering import Question, answer

@@ -12,7 +12,7 @@ from gevent.lock import RLock
 from swarmproof.client.connections.transport import words_for
 from swarmproof.client.recording.failures import ConnectFailed
 from swarmproof.client.recording.servers_words import servers_words
-from swarmproof.protocols.host import Host
+from swarmproof.core.network.addresses import Host
 from swarmproof.targets.stores.address import Login
 from swarmproof.targets.stores.answering import words_of
 from swarmproof.targets.stores.housekeeping import redact_password

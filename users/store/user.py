@@ -22,8 +22,8 @@ from collections.abc import Collection
 from typing import Any, cast
 
 from swarmproof.client.base import BaseClient
+from swarmproof.core.network.addresses import Host
 from swarmproof.protocols.errors import LocalProtocolError
-from swarmproof.protocols.host import Host
 from swarmproof.targets.stores.store import Store
 from swarmproof.users.store.asyncio_loop import on_asyncio_thread
 from swarmproof.users.store.base import StoreBaseUser

@@ -40,10 +40,10 @@ from swarmproof.load.locust_adapter.visits.leftovers import close_after_visit
 from swarmproof.load.process import attachment  # noqa: F401  (adds --threshold and the records to plain `locust`)
 from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.load.tracking.call_log import unobserved
-from swarmproof.load.tracking.peer_watch import PeerWatch
+from swarmproof.load.tracking.internal_errors import bookkeeping
 from swarmproof.load.tracking.recorder import recorder
+from swarmproof.load.tracking.sockets.peer_watch import PeerWatch
 from swarmproof.protocols.calls.json_rpc import error_object_in
-from swarmproof.records.internal_errors import bookkeeping
 from swarmproof.records.run.load_kinds import NOT_RECONNECTED, REFUSED_CERTIFICATE
 from swarmproof.targets.runtime.sockets.loopback import LOOPBACK, port_of
 from swarmproof.users.websocket.library_calls import LibraryCalls, stated

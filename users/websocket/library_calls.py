@@ -12,8 +12,9 @@ from typing import Any, Final, NamedTuple, cast
 from greenlet import getcurrent
 
 from swarmproof.load.tracking.call_log import LISTENERS, OBSERVERS, CallLog, current_log
+from swarmproof.load.tracking.call_outcomes import CallKind, CallOutcome
 from swarmproof.protocols.calls.messages import ErrorReply, as_bytes
-from swarmproof.records.histories.call_outcomes import Answer, CallOutcome, Delivery, Kind
+from swarmproof.records.histories.attempts import Delivery, ServerAnswer
 
 #: Of a block with more messages, the oldest stay without a reply.
 _MAX_CALLS: Final = 1_024
@@ -72,7 +73,9 @@ class LibraryCalls:
         waiting = [call for call in calls if call.outcome.answer is None]
         for call in waiting[:1] or (calls[-1:] if error is not None else ()):
             outcome = call.outcome
-            outcome.answer, outcome.code = (Answer.REPLY, None) if error is None else (Answer.ERROR, error.code)
+            outcome.answer, outcome.code = (
+                (ServerAnswer.REPLY, None) if error is None else (ServerAnswer.ERROR, error.code)
+            )
             call.state(Delivery.ANSWERED)
 
     def unanswered(self, connection: object, *, is_lost: bool) -> None:
@@ -88,7 +91,7 @@ class LibraryCalls:
     def _begin(self, connection: object, name: str) -> _Call | None:
         if (observer := current_log()) is None:
             return None
-        outcome = CallOutcome(Kind.MESSAGE, self._request_type.upper(), name, name)
+        outcome = CallOutcome(CallKind.MESSAGE, self._request_type.upper(), name, name)
         if not observer.in_block:  # only a block tells which message a reply belongs to
             return _Call(connection, None, observer, outcome)
         for unsent in self._calls_on(None):

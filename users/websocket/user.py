@@ -12,9 +12,9 @@ from swarmproof.client.connections.session import Session
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.recording.failures import ConnectionLost
 from swarmproof.client.user import ProtocolUser, endpoint_of, with_tls
+from swarmproof.core.network.addresses import Host
 from swarmproof.load import options
 from swarmproof.protocols.errors import RemoteProtocolError
-from swarmproof.protocols.host import Host
 from swarmproof.protocols.websocket import (
     CLIENT_FRAMES,
     FIN_BINARY,

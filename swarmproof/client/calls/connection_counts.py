@@ -9,9 +9,9 @@ from swarmproof.client.connections.session import Session
 from swarmproof.client.recording.failures import ConnectionLost, ServerRefused
 from swarmproof.client.recording.servers_words import servers_words
 from swarmproof.core.units import NS_PER_S
+from swarmproof.load.tracking.internal_errors import bookkeeping, internal_errors
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.load.tracking.user_life import life_of
-from swarmproof.records.internal_errors import bookkeeping, internal_errors
 from swarmproof.records.measurements.connection_account import OTHER_REASONS, ConnectionAccount, DropCause
 
 if TYPE_CHECKING:

@@ -4,8 +4,9 @@ from time import monotonic_ns
 from typing import TYPE_CHECKING, Any
 
 from swarmproof.client.recording.failures import CheckFailed, ServerError, ServerRefused
+from swarmproof.load.tracking.call_outcomes import CallKind, CallOutcome, ScriptDecision
 from swarmproof.protocols.calls.messages import as_bytes
-from swarmproof.records.histories.call_outcomes import Answer, CallOutcome, Decision, Delivery, Kind
+from swarmproof.records.histories.attempts import Delivery, ServerAnswer
 
 if TYPE_CHECKING:
     from swarmproof.client.base import Client
@@ -19,18 +20,18 @@ def outcome_of(
     if not sent_ns:
         delivery = Delivery.NOT_SENT
     elif isinstance(failure, ServerError):
-        answer = Answer.REFUSAL if failure.is_refusal else Answer.ERROR
-        code, decision = failure.code, Decision.ACCEPTED if failure.is_allowed else None
+        answer = ServerAnswer.REFUSAL if failure.is_refusal else ServerAnswer.ERROR
+        code, decision = failure.code, ScriptDecision.ACCEPTED if failure.is_allowed else None
     elif isinstance(failure, ServerRefused):
-        answer = Answer.REFUSAL if failure.busy else Answer.ERROR
+        answer = ServerAnswer.REFUSAL if failure.busy else ServerAnswer.ERROR
     elif reply is not None:
-        answer, decision = Answer.REPLY, None if failure is None else Decision.FAILED
+        answer, decision = ServerAnswer.REPLY, None if failure is None else ScriptDecision.FAILED
     elif isinstance(failure, CheckFailed):
-        answer = Answer.VIOLATION
+        answer = ServerAnswer.VIOLATION
     else:
         delivery = Delivery.ONE_WAY if failure is None else Delivery.UNANSWERED
     return CallOutcome(
-        Kind.MESSAGE,
+        CallKind.MESSAGE,
         client.request_type.upper(),
         name,
         name,

@@ -13,10 +13,10 @@ import gevent
 
 from swarmproof.client.connections.node_choice import NodeChoice
 from swarmproof.client.connections.transport import Endpoint
+from swarmproof.core.network.addresses import format_address
 from swarmproof.load.locust_adapter.environment.state import EnvironmentState
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.load.tracking.user_life import life_of
-from swarmproof.protocols.host import format_address
 from swarmproof.protocols.host_forms import HostForm
 from swarmproof.records.measurements.latency_recorder import FAILED, OK
 

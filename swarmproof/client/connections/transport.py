@@ -20,7 +20,7 @@ from gevent import Timeout
 
 from swarmproof.client.connections.dialling import connect_to, connect_to_any
 from swarmproof.client.recording.failures import CertificateRefused, ConnectFailed
-from swarmproof.protocols.host import format_address
+from swarmproof.core.network.addresses import format_address
 from swarmproof.protocols.websocket_events import MAX_MESSAGE_BYTES
 
 # The most plaintext that a TLS record carries: a read of this size leaves nothing behind in OpenSSL.

@@ -30,6 +30,7 @@ from swarmproof.client.connections.session import Stray
 from swarmproof.client.recording.breakers import breaker_of
 from swarmproof.client.recording.failures import ConnectFailed, RequestFailure, ScriptTimeout, UserCodeRaised
 from swarmproof.client.recording.statistics import Statistics, Tally, statistics_of
+from swarmproof.core.script_objects import attribute_of
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.load.locust_adapter.http_clients.hidden_failures import (
     fail_afterwards,
@@ -40,17 +41,17 @@ from swarmproof.load.locust_adapter.http_clients.request_watches import WATCHES
 from swarmproof.load.locust_adapter.listeners import ENDINGS, feeds_statistics, listeners_of
 from swarmproof.load.scheduling.timing.pace import end_wait
 from swarmproof.load.tracking.call_log import OBSERVERS
+from swarmproof.load.tracking.call_outcomes import CallKind, CallOutcome
 from swarmproof.load.tracking.exception_state import exception_state
+from swarmproof.load.tracking.internal_errors import bookkeeping, internal_errors
+from swarmproof.load.tracking.lineage import note_loss
 from swarmproof.load.tracking.recorder import Recorded, recorder
-from swarmproof.load.tracking.script_objects import attribute_of
 from swarmproof.load.tracking.stream_life import waiting_since_ns
 from swarmproof.load.tracking.task_failures import note_task_failure
 from swarmproof.load.tracking.user_life import count_request, fail_task, life_of, note_request_name, sender_of
 from swarmproof.load.tracking.user_service import UserService
-from swarmproof.records.histories.call_outcomes import READING, CallOutcome, Delivery, Kind
-from swarmproof.records.internal_errors import bookkeeping, internal_errors
+from swarmproof.records.histories.attempts import READING, Delivery
 from swarmproof.records.measurements import violations
-from swarmproof.records.measurements.evidence import note_loss
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK, UNKNOWN
 from swarmproof.records.measurements.latency_recorder import BY_CLIENT
 from swarmproof.records.measurements.refused_calls import UNNAMED
@@ -237,7 +238,9 @@ class Recording:
                 self.service.note_activity(now_ns)
             if log := OBSERVERS.get(getcurrent()):
                 method = self.request_type.upper()
-                log.end(log.add(CallOutcome(Kind.EVENT, method, "", only_reads=method in READING)), Delivery.NOT_SENT)
+                log.end(
+                    log.add(CallOutcome(CallKind.EVENT, method, "", only_reads=method in READING)), Delivery.NOT_SENT
+                )
             return True
         except Exception as error:
             internal_errors.add_and_log(error)

@@ -9,8 +9,8 @@ from http import HTTPStatus
 from typing import Final
 
 from swarmproof.core.redaction import redact
+from swarmproof.load.tracking.internal_errors import internal_errors
 from swarmproof.records.examples.folding import CODE_LABEL
-from swarmproof.records.internal_errors import internal_errors
 
 MAX_CHARS: Final = 120
 # Different texts of one process; a server that puts a name into each would fill the memory of Locust's master.

@@ -15,10 +15,11 @@ from swarmproof.judge.observations.tolerances import Tolerance, parse_tolerance
 from swarmproof.judge.outages.decision.background_errors import were_rejected
 from swarmproof.judge.questions import EXPLAINED, NOTED
 from swarmproof.judge.verdict import INVALID, UNKNOWN
-from swarmproof.records.measurements.request_names import ANY_ID, covers
+from swarmproof.records.measurements.request_names import covers
 from swarmproof.records.run.faults import FaultPeriod
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.service_kinds import REMOVED_POD, RESTART, UNHEALTHY, UNRECOVERED
+from swarmproof.records.service.routes import ANY_ID
 
 _WORST_FIRST: Final = (INVALID, UNKNOWN, NOTED, EXPLAINED)
 

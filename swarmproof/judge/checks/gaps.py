@@ -29,11 +29,11 @@ from swarmproof.judge.questions import MISSED, NOT_APPLICABLE
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
 from swarmproof.judge.weighing import doubt_pass, doubt_result, doubt_violation, with_reservation, with_undecided_limits
 from swarmproof.records.clocks import CLOCKS_JSON
+from swarmproof.records.integrity.file_list import RECORDS_JSON
 from swarmproof.records.run.faults import InjectedStatus
 from swarmproof.records.run.observations import DAMAGED_RECORDS
 from swarmproof.records.run.service_kinds import FAILED_RELAY
 from swarmproof.records.run_directory import FAULTS_JSONL, RUN_JSON
-from swarmproof.records.storage.file_list import RECORDS_JSON
 from swarmproof.records.storage.formats import OBSERVATIONS_FORMAT, TRAFFIC_FORMAT
 from swarmproof.records.workloads import KEYS
 

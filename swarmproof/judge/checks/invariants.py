@@ -16,7 +16,7 @@ from swarmproof.judge.finding import Finding
 from swarmproof.judge.history import FAILED_CAS, GET, STATUS_OK
 from swarmproof.judge.kinds import UNREAD_DATA
 from swarmproof.judge.verdict import INVALID, INVARIANT, UNKNOWN, VALID, Examined, grouped
-from swarmproof.records.histories.call_outcomes import READING
+from swarmproof.records.histories.attempts import READING
 from swarmproof.records.histories.ledgers import LEDGER, STALLED_LEDGER
 from swarmproof.records.measurements.evidence import DIVERSIONS_KEPT
 from swarmproof.records.measurements.latency import LatencyStore

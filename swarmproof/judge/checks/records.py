@@ -13,12 +13,12 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds import UNFINISHED_RUN
 from swarmproof.judge.verdict import VALID
+from swarmproof.records.integrity.damage import is_unfinished
 from swarmproof.records.run.load_kinds import MACHINE_FAILURE
 from swarmproof.records.run.observations import DAMAGED_RECORDS, Observation
 from swarmproof.records.run.phases import TERMINATED
 from swarmproof.records.run_directory import RUN_JSON
 from swarmproof.records.storage.appending import describe_stopped
-from swarmproof.records.storage.damage import is_unfinished
 
 NAME: Final = "records"
 _AFTER_TERMINATION: Final = "run it again; to end a run early with a verdict, use `swarmproof down` or one Ctrl-C"

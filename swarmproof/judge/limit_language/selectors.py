@@ -19,10 +19,10 @@ from swarmproof.judge.limit_language.limits import Limit
 from swarmproof.judge.limit_language.selector_syntax import Selector, parse_selector, why_not_by_class
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.roles import Role
+from swarmproof.records.measurements.sender_pages import Source
+from swarmproof.records.measurements.senders import NO_SENDER
+from swarmproof.records.measurements.task_times import TaskScope, split_operation, whole_tasks
 from swarmproof.records.service.failure_places import TaskFailure
-from swarmproof.records.service.sender_pages import Source
-from swarmproof.records.service.senders import NO_SENDER
-from swarmproof.records.service.task_times import TaskScope, split_operation, whole_tasks
 
 _REPEAT: Final = "repeat the run with this release"
 _NO_STAGE: Final = Message("the run has no such stage")

@@ -28,15 +28,15 @@ from swarmproof.judge.outages.recovery import HISTORY, SECONDS, WORDS, bound_of
 from swarmproof.judge.outages.recovery_times import attributed_from, for_clients
 from swarmproof.judge.outages.request_timeline import Timeline
 from swarmproof.judge.outages.subjects import Requests
-from swarmproof.records.loads.spikes import can_have_spikes, with_spikes
+from swarmproof.records.derived.spikes import can_have_spikes, with_spikes
 from swarmproof.records.measurements.bursts import GAP_NS
 from swarmproof.records.measurements.during import periods_of
 from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.latency.loader import LatencyLoader
 from swarmproof.records.plain_text import write_csv
 from swarmproof.records.run.faults import FaultRecord, append_fault, read_faults
 from swarmproof.records.run.run_info import RunInfo, Spread, read_run_info
 from swarmproof.records.run_directory import OUTAGES_CSV, RunDirectory, RunDirectoryError
-from swarmproof.records.storage.latency_loader import LatencyLoader
 
 COLUMNS = (
     "id",

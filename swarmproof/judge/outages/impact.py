@@ -37,10 +37,10 @@ from swarmproof.judge.outages.slowdowns.steps import Step, steps_in, suggested_m
 from swarmproof.judge.outages.slowdowns.unplanned import aftermaths_in
 from swarmproof.judge.outages.subjects import Requests
 from swarmproof.judge.outages.users.totals import add_users
+from swarmproof.records.derived.reach import FaultReach
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.fault_traits import UNPLANNED
 from swarmproof.records.run.faults import FaultPeriod, FaultRecord
-from swarmproof.records.run.reach import FaultReach
 
 _BEGIN_S: Final = attrgetter("begin_s")
 

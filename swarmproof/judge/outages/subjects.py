@@ -11,14 +11,14 @@ from swarmproof.judge.holding import only_holds, succeeded_only_at_start
 from swarmproof.judge.outages.availability import Availability
 from swarmproof.judge.outages.deadline import recovery_deadline
 from swarmproof.judge.outages.detection import RELAPSE_S
-from swarmproof.records.loads.planned_work import PlannedWork
+from swarmproof.records.derived.planned_work import PlannedWork
 from swarmproof.records.measurements.latency import OK, LatencyStore
-from swarmproof.records.measurements.request_names import covers, is_folded, without_ids
+from swarmproof.records.measurements.request_names import covers, is_folded
 from swarmproof.records.measurements.roles import LISTEN, Role, is_http
 from swarmproof.records.run.observations import split_tolerance
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.service.interruptions import Interruption
-from swarmproof.records.service.routes import route_of
+from swarmproof.records.service.routes import route_of, without_ids
 
 #: The subjects of incidents that only several names together show.
 RARE_NAMES: Final = "(rare names)"

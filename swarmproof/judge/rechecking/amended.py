@@ -15,12 +15,12 @@ from swarmproof.judge.limit_language.stages import locate
 from swarmproof.judge.outages.costs import MeasuredFaults
 from swarmproof.judge.rechecking.marked import with_marks
 from swarmproof.judge.verdict import Amendments, Verdict
+from swarmproof.records.integrity.damage import open_salvaged
 from swarmproof.records.marks import later_marks
 from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.latency.loader import LatencyLoader
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
-from swarmproof.records.storage.damage import open_salvaged
-from swarmproof.records.storage.latency_loader import LatencyLoader
 
 
 class Recheck(NamedTuple):

@@ -9,11 +9,11 @@ from swarmproof.judge.limit_language.limits import Limit, stored_limits
 from swarmproof.judge.outages.costs import MeasuredFaults, measure_outages
 from swarmproof.judge.rechecking.unexcused import without_excuses
 from swarmproof.judge.verdict import Verdict
+from swarmproof.records.integrity.damage import open_salvaged
+from swarmproof.records.measurements.latency.loader import LatencyLoader
 from swarmproof.records.run.faults import FaultRecord, read_faults
 from swarmproof.records.run.run_info import RunInfo, StoredPlan
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.records.storage.damage import open_salvaged
-from swarmproof.records.storage.latency_loader import LatencyLoader
 
 
 class MarkedRun(NamedTuple):

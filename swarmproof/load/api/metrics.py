@@ -25,10 +25,10 @@ from swarmproof.load.locust_adapter.users import note_stopped_users, was_told_to
 from swarmproof.load.process import always_record  # noqa: F401  (attaches itself, and records every test)
 from swarmproof.load.tracking.exception_state import exception_state
 from swarmproof.load.tracking.group_blocks import BlockClock
+from swarmproof.load.tracking.internal_errors import internal_errors
 from swarmproof.load.tracking.lineage import last_failure_ns, lineage
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.load.tracking.user_life import count_diverted_block, life_of
-from swarmproof.records.internal_errors import internal_errors
 from swarmproof.records.measurements.distribution import LARGEST
 from swarmproof.records.measurements.metrics import BUILT_IN, COMPLETE, FAILED, GROUP, METRIC, TIME, UNFINISHED
 

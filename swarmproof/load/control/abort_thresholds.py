@@ -14,7 +14,7 @@ from swarmproof.judge.limit_language.limits import Limit, Stretch
 from swarmproof.judge.limit_language.selectors import expanded, selection_for, store_for
 from swarmproof.judge.limit_language.stages import in_stage_so_far, staged_selector
 from swarmproof.load.options.thresholds import valid_limits
-from swarmproof.records.loads.planned_work import PlannedWork
+from swarmproof.records.derived.planned_work import PlannedWork
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.rates import Level
 from swarmproof.records.run.load_info import LoadInfo

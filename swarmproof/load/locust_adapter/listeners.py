@@ -14,7 +14,7 @@ from locust.exception import InterruptTaskSet, RescheduleTask, RescheduleTaskImm
 from locust.runners import Runner
 
 from swarmproof.load.locust_adapter.patches import replace, wrap
-from swarmproof.records.internal_errors import log_text
+from swarmproof.load.tracking.internal_errors import log_text
 
 Listener = Callable[..., Any]
 

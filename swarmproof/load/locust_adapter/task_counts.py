@@ -19,13 +19,13 @@ from swarmproof.load.locust_adapter.users import note_stopped_users
 from swarmproof.load.locust_adapter.visits.whole_runs import begin_step, end_step, is_cut_off, run_task_set
 from swarmproof.load.tracking.exception_state import exception_state
 from swarmproof.load.tracking.greenlet_state import GreenletState, greenlet_state
+from swarmproof.load.tracking.internal_errors import bookkeeping
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.load.tracking.stream_life import is_counted
 from swarmproof.load.tracking.user_life import Lane, UserLife, count_diverted_block, fail_visit
 from swarmproof.load.tracking.user_service import UserService
-from swarmproof.records.internal_errors import bookkeeping
+from swarmproof.records.measurements.task_times import TaskEnd, TaskScope
 from swarmproof.records.service.control_counts import control_counts
-from swarmproof.records.service.task_times import TaskEnd, TaskScope
 
 UserCallback = Callable[[Any], None]
 

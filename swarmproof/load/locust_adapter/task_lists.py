@@ -9,8 +9,8 @@ from typing import Any, Final
 from locust import MarkovTaskSet, SequentialTaskSet, TaskSet, User
 from locust.user.users import PytestUser
 
-from swarmproof.load.tracking.script_objects import attribute_of
-from swarmproof.records.internal_errors import bookkeeping
+from swarmproof.core.script_objects import attribute_of
+from swarmproof.load.tracking.internal_errors import bookkeeping
 from swarmproof.records.measurements.load_account import MAX_TASK_NAMES
 
 LAMBDA: Final = "<lambda>"

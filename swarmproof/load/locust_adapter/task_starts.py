@@ -24,9 +24,9 @@ from swarmproof.load.locust_adapter.runtime.jobs import inherit_state
 from swarmproof.load.locust_adapter.users import enclosing_sets, has_steps_left, run_pytest_user
 from swarmproof.load.tracking.exception_state import exception_state
 from swarmproof.load.tracking.greenlet_state import PoolGate, greenlet_state
+from swarmproof.load.tracking.internal_errors import bookkeeping, internal_errors
 from swarmproof.load.tracking.iterations import begin_iteration
 from swarmproof.load.tracking.scheduled_tasks import GreenletSchedule
-from swarmproof.records.internal_errors import bookkeeping, internal_errors
 
 #: Returns None for a user that keeps its own pace.
 Enrol = Callable[[Any], GreenletSchedule | None]

@@ -14,6 +14,7 @@ from locust.exception import InterruptTaskSet, RescheduleTask, RescheduleTaskImm
 from locust.user.task import DefaultTaskSet
 from locust.user.users import PytestUser
 
+from swarmproof.core.script_objects import attribute_of
 from swarmproof.load.locust_adapter import patches
 from swarmproof.load.locust_adapter.task_lists import is_task_set
 from swarmproof.load.locust_adapter.task_starts import in_iteration
@@ -21,7 +22,6 @@ from swarmproof.load.locust_adapter.users import enclosing_sets
 from swarmproof.load.locust_adapter.visits.slots import VisitOver
 from swarmproof.load.tracking.greenlet_state import greenlet_state
 from swarmproof.load.tracking.iterations import begin_iteration
-from swarmproof.load.tracking.script_objects import attribute_of
 
 #: The longest `self.wait()` within a task. Without any, a task that polls would flood the server.
 BRIEF_WAIT_S: Final = 0.1

@@ -17,11 +17,11 @@ from locust.user.task import LOCUST_STATE_RUNNING, LOCUST_STATE_STOPPING, LOCUST
 from locust.user.users import PytestUser
 from requests import RequestException
 
+from swarmproof.core.script_objects import attribute_of
 from swarmproof.load.locust_adapter import patches
 from swarmproof.load.locust_adapter.frames import calls_tasks
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.tracking.greenlet_state import greenlet_state
-from swarmproof.load.tracking.script_objects import attribute_of
 from swarmproof.load.tracking.user_life import count_think_time
 
 #: `User.stop` kills a waiting user at once. A running one becomes stopping, and may finish its task.

@@ -19,6 +19,7 @@ from gevent import get_hub, getcurrent
 from swarmproof.client.recording.failures import ConnectFailed, SetupFailed, UserCodeRaised
 from swarmproof.core.redaction.credentials import Credentials
 from swarmproof.core.redaction.sent.collector import SENT
+from swarmproof.core.script_objects import attribute_of
 from swarmproof.load.locust_adapter.http_clients.caught_responses import was_entered
 from swarmproof.load.locust_adapter.http_clients.diversions import diversion_of
 from swarmproof.load.rehearsal.captures import Capture, Traffic
@@ -31,12 +32,11 @@ from swarmproof.load.tracking.call_log import current_log
 from swarmproof.load.tracking.exception_state import exception_state
 from swarmproof.load.tracking.lineage import lineage
 from swarmproof.load.tracking.recorder import recorder
-from swarmproof.load.tracking.script_objects import attribute_of
 from swarmproof.records.examples.exchange import REPLY_CHARS, safe_text
 from swarmproof.records.examples.steps import DENIED, Began, Request, Step, write_entry
-from swarmproof.records.internal_errors import message_of
 from swarmproof.records.measurements.roles import CONNECT
 from swarmproof.records.measurements.violations import INFORMATIONAL, Violation
+from swarmproof.records.run.internal_errors import message_of
 from swarmproof.records.service.rhythm import overdue_after_ns
 
 #: A step keeps so many requests, then as many failed ones, and always its latest. The same limits its problems.

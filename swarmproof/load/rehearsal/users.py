@@ -29,6 +29,7 @@ from locust.env import Environment
 from locust.exception import StopTest, StopUser
 from locust.runners import Runner
 
+from swarmproof.core.script_objects import attribute_of
 from swarmproof.load.control.queue_state import PROSPECTS
 from swarmproof.load.feeds.errors import FeedUsedUp
 from swarmproof.load.locust_adapter.environment.parts import available_classes, runner_of
@@ -45,7 +46,6 @@ from swarmproof.load.script.pending_checks import has_pending_check
 from swarmproof.load.script.script_exceptions import is_ours, is_users, place_of
 from swarmproof.load.startup.jobs import TryJob
 from swarmproof.load.tracking.redirect_steps import FOLLOWING
-from swarmproof.load.tracking.script_objects import attribute_of
 from swarmproof.load.tracking.stream_life import open_streams
 from swarmproof.records.loads.succession import in_start_order
 from swarmproof.records.service.rhythm import LONG_NS

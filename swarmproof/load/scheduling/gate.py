@@ -11,8 +11,8 @@ from locust.exception import StopUser
 
 from swarmproof.load.locust_adapter.users import STOPPING, set_state, wait_interruptibly
 from swarmproof.load.scheduling.messages import SHARED
+from swarmproof.load.tracking.internal_errors import bookkeeping
 from swarmproof.load.tracking.scheduled_tasks import GreenletSchedule
-from swarmproof.records.internal_errors import bookkeeping
 
 #: So many tasks in a row may pass an arrival on. If nine of ten do, that is too few for one arrival in 40,000.
 MAX_PASSES: Final = 100

@@ -19,6 +19,7 @@ from typing import Any, Final
 import gevent
 
 from swarmproof.core.portable.text import with_slashes
+from swarmproof.core.script_objects import attribute_of
 from swarmproof.load.locust_adapter.frames import is_locusts
 from swarmproof.load.locust_adapter.http_clients.raised_blocks import withdraw_successes
 from swarmproof.load.locust_adapter.listeners import ENDINGS
@@ -43,8 +44,7 @@ from swarmproof.load.script.script_exceptions import (
     second_of_loss,
 )
 from swarmproof.load.tracking.exception_state import exception_state
-from swarmproof.load.tracking.script_objects import attribute_of
-from swarmproof.records.internal_errors import internal_errors, is_internal
+from swarmproof.load.tracking.internal_errors import internal_errors, is_internal
 from swarmproof.records.measurements.evidence import Place
 
 #: Exceptions that wait to be fetched. Each keeps its frames alive; beyond this number the oldest is counted.

@@ -15,11 +15,11 @@ from typing import TYPE_CHECKING, Any, Final
 import gevent
 from locust.runners import Runner
 
+from swarmproof.core import script_objects
 from swarmproof.load.locust_adapter.frames import calls_tasks, is_in_on_start
 from swarmproof.load.locust_adapter.http_clients.in_flight import last_request_ns, waiting_greenlets
 from swarmproof.load.locust_adapter.users import WAITING, state_of
 from swarmproof.load.script.script_exceptions import is_ours, is_users
-from swarmproof.load.tracking import script_objects
 from swarmproof.load.tracking.greenlet_state import greenlet_state
 from swarmproof.load.tracking.lineage import lineage
 from swarmproof.load.tracking.recorder import recorder

@@ -18,10 +18,10 @@ from swarmproof.core.redaction.logs import MARGIN_BYTES
 from swarmproof.core.redaction.names import is_distinctive, is_secret, looks_random
 from swarmproof.core.redaction.patterns import hide
 from swarmproof.core.redaction.urls import tokens_in_path
+from swarmproof.core.script_objects import attribute_of, text_of
 from swarmproof.load.locust_adapter.frames import response_of_event
 from swarmproof.load.locust_adapter.http_clients.in_flight import failed_step_of
 from swarmproof.load.locust_adapter.http_clients.responses import reason_phrase, received_body, sent_head, sent_line
-from swarmproof.load.tracking.script_objects import attribute_of, text_of
 from swarmproof.protocols.calls.messages import ErrorReply, Push, Reply
 from swarmproof.records.examples.described_failure import DescribedFailure
 from swarmproof.records.examples.exchange import (

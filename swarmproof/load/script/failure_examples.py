@@ -20,6 +20,7 @@ from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.load.locust_adapter.http_clients.responses import received_body
 from swarmproof.load.script.exchanges import HEX_DIGITS, RawExchange
 from swarmproof.load.script.renamed_errors import renamed_error
+from swarmproof.load.tracking.internal_errors import internal_errors
 from swarmproof.load.tracking.latest_reply import LATEST_REPLY, KeptReply
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.load.tracking.user_life import redirect_listeners
@@ -28,7 +29,6 @@ from swarmproof.records.examples.described_failure import DescribedFailure
 from swarmproof.records.examples.exchange import LINE_CHARS, REPLY_CHARS, Exchange, safe_line, safe_text
 from swarmproof.records.examples.selection import Selection, Words, words_of
 from swarmproof.records.examples.stored import MAX_EXAMPLES, Example
-from swarmproof.records.internal_errors import internal_errors
 from swarmproof.records.measurements.evidence import Place
 from swarmproof.records.service.routes import route_of
 

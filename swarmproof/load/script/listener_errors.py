@@ -11,9 +11,10 @@ from swarmproof.load.locust_adapter.listeners import ENDINGS, report_listener_er
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.script.script_exceptions import is_ours, on_user_error, place_of
 from swarmproof.load.script.script_exit import script_exit
+from swarmproof.load.tracking.internal_errors import internal_errors, is_internal
 from swarmproof.load.tracking.recorder import recorder
-from swarmproof.records.internal_errors import internal_errors, is_internal, message_of
 from swarmproof.records.measurements.evidence import Evidence
+from swarmproof.records.run.internal_errors import message_of
 
 
 class ListenerErrors:

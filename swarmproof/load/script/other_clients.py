@@ -21,6 +21,7 @@ from locust.stats import StatsError
 from requests import Response
 
 from swarmproof.core.redaction import redact
+from swarmproof.core.script_objects import attribute_of, text_of
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.load.locust_adapter.frames import STATISTICS_LISTENER, caught_by_locust
 from swarmproof.load.locust_adapter.http_clients.diversions import diversion_of
@@ -35,10 +36,10 @@ from swarmproof.load.script.failure_examples import failure_examples
 from swarmproof.load.script.raised_calls import mark_failure_reported
 from swarmproof.load.script.renamed_errors import renamed_error
 from swarmproof.load.tracking.greenlet_state import greenlet_state
+from swarmproof.load.tracking.internal_errors import internal_errors
 from swarmproof.load.tracking.latest_reply import LATEST_REPLY
-from swarmproof.load.tracking.lineage import note_failure
+from swarmproof.load.tracking.lineage import note_failure, note_loss
 from swarmproof.load.tracking.recorder import Recorded, recorder
-from swarmproof.load.tracking.script_objects import attribute_of, text_of
 from swarmproof.load.tracking.stream_life import waiting_since_ns
 from swarmproof.load.tracking.task_failures import note_task_failure
 from swarmproof.load.tracking.user_life import (
@@ -50,8 +51,6 @@ from swarmproof.load.tracking.user_life import (
     sender_of,
 )
 from swarmproof.records.examples.folding import FailureTexts
-from swarmproof.records.internal_errors import internal_errors
-from swarmproof.records.measurements.evidence import note_loss
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, NO_RESPONSE, OK
 from swarmproof.records.run.load_kinds import OTHER_PROTOCOL
 from swarmproof.records.service.control_counts import UnaskedReply, control_counts

@@ -14,9 +14,9 @@ from http.client import HTTPException
 from types import TracebackType
 from typing import Final
 
+from swarmproof.core.script_objects import attribute_of
 from swarmproof.load.tracking.exception_state import exception_state
 from swarmproof.load.tracking.recorder import recorder
-from swarmproof.load.tracking.script_objects import attribute_of
 from swarmproof.load.tracking.stream_life import is_counted
 from swarmproof.records.measurements.evidence import CallFailure, causes_of, shortage_in
 from swarmproof.records.service.control_counts import control_counts

@@ -12,8 +12,8 @@ from swarmproof.load.locust_adapter.runtime.logs import observe_log_records
 from swarmproof.load.script.script_source import is_script_file
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.load.tracking.user_life import note_error
-from swarmproof.records.internal_errors import message_of
 from swarmproof.records.measurements.evidence import ITERATIONS_DONE, QUITS
+from swarmproof.records.run.internal_errors import message_of
 
 if TYPE_CHECKING:
     from locust.runners import Runner

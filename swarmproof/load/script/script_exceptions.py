@@ -19,6 +19,7 @@ from locust import TaskSet, User
 from locust.env import Environment
 
 from swarmproof.core.portable.text import in_folders
+from swarmproof.core.script_objects import attribute_of
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.locust_adapter.listeners import ENDINGS, add_recording_listener
 from swarmproof.load.locust_adapter.runtime.hidden_exceptions import watch_hidden_exceptions
@@ -29,24 +30,23 @@ from swarmproof.load.script.failure_examples import failure_examples
 from swarmproof.load.script.raised_calls import note_unreported_shortage, unreported_failure
 from swarmproof.load.tracking.exception_state import exception_state
 from swarmproof.load.tracking.greenlet_state import greenlet_state
+from swarmproof.load.tracking.internal_errors import internal_errors, is_internal
 from swarmproof.load.tracking.latest_reply import LATEST_REPLY
-from swarmproof.load.tracking.lineage import last_failure_ns, note_failure
+from swarmproof.load.tracking.lineage import last_failure_ns, loss_of, note_failure
 from swarmproof.load.tracking.recorder import recorder
-from swarmproof.load.tracking.script_objects import attribute_of, ready_ns
 from swarmproof.load.tracking.stream_life import is_counted
 from swarmproof.load.tracking.task_failures import failure_behind
-from swarmproof.load.tracking.user_life import count_raised_call, life_of
-from swarmproof.records.internal_errors import internal_errors, is_internal, message_of
+from swarmproof.load.tracking.user_life import count_raised_call, life_of, ready_ns
 from swarmproof.records.measurements.evidence import (
     BROKEN_CALLS,
     UNREPORTED,
     CallFailure,
     Evidence,
     Place,
-    loss_of,
     raised_at,
     shortage_in,
 )
+from swarmproof.records.run.internal_errors import message_of
 from swarmproof.records.service.failure_places import TaskFailure
 from swarmproof.records.workloads import SPECS
 from swarmproof.targets.stores.answering import error_listeners

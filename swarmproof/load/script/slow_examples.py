@@ -17,10 +17,10 @@ from swarmproof.load.locust_adapter.task_lists import task_name
 from swarmproof.load.script.exchanges import RawExchange
 from swarmproof.load.script.failure_examples import example_of
 from swarmproof.load.script.split_times import SplitTimes
+from swarmproof.load.tracking.internal_errors import internal_errors
 from swarmproof.records.examples.described_failure import DescribedFailure
 from swarmproof.records.examples.exchange import LINE_CHARS, REPLY_CHARS, safe_line
 from swarmproof.records.examples.stored import Example
-from swarmproof.records.internal_errors import internal_errors
 
 #: So many watches get a turn with each delta.
 _TURNS: Final = 4

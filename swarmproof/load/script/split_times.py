@@ -9,10 +9,10 @@ import numpy as np
 
 from swarmproof.core.redaction import HIDDEN
 from swarmproof.core.redaction.names import is_secret
+from swarmproof.core.script_objects import attribute_of
 from swarmproof.core.units import NS_PER_US
 from swarmproof.load.locust_adapter.http_clients.responses import header_reader, header_value
 from swarmproof.load.script.exchanges import RawExchange
-from swarmproof.load.tracking.script_objects import attribute_of
 from swarmproof.records.breakdown.split import MAX_VALUES, VALUE_CHARS, Rest, Value, header_name
 from swarmproof.records.examples.exchange import safe_line
 from swarmproof.records.measurements.histogram import GrowingHistogram, Histogram

@@ -18,6 +18,7 @@ from locust import User
 from locust.env import Environment
 from locust.exception import StopTest, StopUser
 
+from swarmproof.core.script_objects import attribute_of
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.frames import is_in_on_start
@@ -45,7 +46,6 @@ from swarmproof.load.tracking.exception_state import exception_state
 from swarmproof.load.tracking.greenlet_state import greenlet_state
 from swarmproof.load.tracking.idle_users import count_if_idle, idleness_of
 from swarmproof.load.tracking.recorder import recorder
-from swarmproof.load.tracking.script_objects import attribute_of
 from swarmproof.load.tracking.task_runs import TaskKey, TaskRuns
 from swarmproof.load.tracking.user_life import UserLife, life_of
 from swarmproof.load.tracking.user_service import UserService
@@ -55,10 +55,10 @@ from swarmproof.records.measurements.load_account import (
     EndCause,
     UserEnd,
 )
+from swarmproof.records.measurements.task_times import TaskScope
 from swarmproof.records.run.traffic import addresses_in_host
 from swarmproof.records.service.interruptions import InterruptionEnd
 from swarmproof.records.service.queue_use import queue_waiters
-from swarmproof.records.service.task_times import TaskScope
 
 #: A logged message can differ for each visit, so only this many are kept.
 _MAX_VISIT_ERRORS: Final = 20

@@ -14,22 +14,15 @@ from typing import Any, Final
 
 from greenlet import getcurrent
 
+from swarmproof.load.tracking.call_outcomes import MAX_BODY_BYTES, REPEATING, CallKind, CallOutcome
 from swarmproof.load.tracking.greenlet_state import greenlet_state
-from swarmproof.records.histories.call_outcomes import (
-    MAX_BODY_BYTES,
-    READING,
-    REPEATING,
-    Answer,
-    CallOutcome,
-    Delivery,
-    Kind,
-)
-from swarmproof.records.internal_errors import internal_errors
+from swarmproof.load.tracking.internal_errors import internal_errors
+from swarmproof.records.histories.attempts import READING, Delivery, ServerAnswer
 
 _URL: Final = re.compile(r"(?:\w++://[^/?#]*+|)([^?#;]*+)([^#]*+)")
 #: A redirect is looked for among so many of the latest attempts, as an event loop interleaves requests.
 _HOPS_SEARCHED: Final = 8
-_ANSWERS: Final = {2: Answer.REPLY, 3: Answer.REDIRECT}
+_ANSWERS: Final = {2: ServerAnswer.REPLY, 3: ServerAnswer.REDIRECT}
 
 
 class Moment(IntEnum):
@@ -144,7 +137,7 @@ class CallLog:
         try:
             path, query = split_url(url)
             call = CallOutcome(
-                Kind.HTTP, method, path, name, monotonic_ns(), query, body[:MAX_BODY_BYTES], method in READING
+                CallKind.HTTP, method, path, name, monotonic_ns(), query, body[:MAX_BODY_BYTES], method in READING
             )
             if self._redirected:
                 self._link_to_redirect(call)
@@ -196,7 +189,7 @@ class CallLog:
     def end_http(self, call: CallOutcome, status: int, location: str = "") -> None:
         """Note the head of a response. It may follow an error in sending, if the server has answered early."""
         try:
-            call.code, call.location, call.answer = status, location, _ANSWERS.get(status // 100) or Answer.ERROR
+            call.code, call.location, call.answer = status, location, _ANSWERS.get(status // 100) or ServerAnswer.ERROR
             call.delivery = Delivery.ANSWERED
             if status in REPEATING and call not in self._redirected:
                 self._redirected = (*self._redirected[-_HOPS_SEARCHED:], call)

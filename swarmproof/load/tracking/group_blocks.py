@@ -6,8 +6,8 @@ from typing import Any
 from gevent import getcurrent
 
 from swarmproof.load.tracking.greenlet_state import GreenletState, greenlet_state
+from swarmproof.load.tracking.internal_errors import internal_errors
 from swarmproof.load.tracking.stream_life import last_data_ns
-from swarmproof.records.internal_errors import internal_errors
 
 
 class BlockClock:

@@ -8,7 +8,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any, Final, NamedTuple
 
-from swarmproof.records.internal_errors import internal_errors
+from swarmproof.load.tracking.internal_errors import internal_errors
 
 #: Each holds one reply in memory.
 _MAX_FOLLOWED: Final = 8

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from swarmproof.load.tracking.greenlet_state import greenlet_state
-from swarmproof.records.internal_errors import internal_errors
+from swarmproof.load.tracking.internal_errors import internal_errors
 
 #: How far the chain of spawning greenlets is followed from a request to its user.
 _ANCESTORS: Final = 4
@@ -32,3 +32,15 @@ def note_failure(greenlet: Any, at_ns: int) -> None:
 def last_failure_ns(greenlet: Any) -> int:
     """Return when a request of this greenlet, or of one that it spawned, last failed; 0 if none has."""
     return greenlet_state(greenlet).last_failure_ns
+
+
+def note_loss(greenlet: Any, at_ns: int | None) -> None:
+    """The last request of this greenlet's user has failed, which was written down at this time; None: it has not."""
+    greenlet_state(greenlet).lost_request_ns = at_ns
+    if at_ns is not None:
+        note_failure(greenlet, at_ns)
+
+
+def loss_of(greenlet: Any) -> int | None:
+    """What was noted last."""
+    return greenlet_state(greenlet).lost_request_ns

@@ -8,8 +8,8 @@ from bisect import bisect_right
 from typing import Final
 
 from swarmproof.core.units import NS_PER_S, NS_PER_US
+from swarmproof.load.tracking.internal_errors import bookkeeping
 from swarmproof.load.tracking.recorder import recorder
-from swarmproof.records.internal_errors import bookkeeping
 
 #: A punctual process needs up to this long to wake up and send a request.
 MIN_LATE_NS: Final = 200_000

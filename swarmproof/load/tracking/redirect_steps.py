@@ -7,11 +7,11 @@ from typing import Any, Final, NamedTuple
 from swarmproof.core.redaction import redact
 from swarmproof.core.redaction.urls import without_tokens
 from swarmproof.core.units import NS_PER_S
+from swarmproof.load.tracking.internal_errors import bookkeeping
 from swarmproof.load.tracking.recorder import recorder
-from swarmproof.records.internal_errors import bookkeeping
 from swarmproof.records.measurements.evidence import TEXT_KEPT
-from swarmproof.records.measurements.request_names import without_ids
 from swarmproof.records.service.redirect_counts import BadStep, StepEnd
+from swarmproof.records.service.routes import without_ids
 
 #: A shorter wait is no hang, even if the end of the load cuts it off.
 _HANGS_NS: Final = NS_PER_S

@@ -7,7 +7,7 @@ from typing import Any, ClassVar, Final
 from greenlet import getcurrent
 
 from swarmproof.load.tracking.greenlet_state import greenlet_state
-from swarmproof.records.internal_errors import internal_errors
+from swarmproof.load.tracking.internal_errors import internal_errors
 
 #: Scripts round response times to milliseconds, so consecutive requests can seem to overlap by this much.
 _ROUNDING_NS: Final = 1_000_000

@@ -36,15 +36,15 @@ from weakref import ref
 
 from greenlet import GreenletExit, getcurrent
 
+from swarmproof.core.script_objects import arguments_of
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.tracking.exception_state import exception_state
 from swarmproof.load.tracking.greenlet_state import greenlet_state
+from swarmproof.load.tracking.internal_errors import bookkeeping, internal_errors
+from swarmproof.load.tracking.lineage import note_loss
 from swarmproof.load.tracking.recorder import recorder
-from swarmproof.load.tracking.script_objects import arguments_of
 from swarmproof.load.tracking.user_life import life_of
 from swarmproof.load.tracking.user_service import UserService
-from swarmproof.records.internal_errors import bookkeeping, internal_errors
-from swarmproof.records.measurements.evidence import note_loss
 from swarmproof.records.measurements.metrics import TIME, Series
 from swarmproof.records.measurements.stream_waits import ANSWERED, BROKEN, HEARTBEAT, SHORT_NS, STOPPED
 from swarmproof.records.run.load_kinds import CUT_RESPONSE

@@ -8,10 +8,10 @@ from typing import Any, ClassVar, Final
 import numpy as np
 
 from swarmproof.core.units import NS_PER_S
+from swarmproof.load.tracking.internal_errors import bookkeeping, internal_errors
 from swarmproof.load.tracking.recorder import recorder
-from swarmproof.records.internal_errors import bookkeeping, internal_errors
 from swarmproof.records.measurements.histogram import GrowingHistogram, Histogram
-from swarmproof.records.service.task_times import TaskEnd, TaskScope
+from swarmproof.records.measurements.task_times import TaskEnd, TaskScope
 
 #: About so many runs are timed between two reports. Timing each would add a tenth to the cost of a short task.
 _TIMED_RUNS: Final = 64

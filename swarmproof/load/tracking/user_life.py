@@ -9,19 +9,20 @@ from typing import Any, Final, NamedTuple
 from greenlet import getcurrent
 
 from swarmproof.core.redaction import redact
+from swarmproof.core.script_objects import attribute_of
 from swarmproof.core.units import NS_PER_S, NS_PER_US
 from swarmproof.load.tracking.greenlet_state import greenlet_state
+from swarmproof.load.tracking.internal_errors import bookkeeping, internal_errors
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.load.tracking.task_runs import TaskKey, TaskRuns, WholeRun
 from swarmproof.load.tracking.user_service import UserService
-from swarmproof.records.internal_errors import bookkeeping, internal_errors
 from swarmproof.records.measurements.evidence import TEXT_KEPT
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK, UNKNOWN
 from swarmproof.records.measurements.load_account import EndCause, IdleUser, UserEnd
 from swarmproof.records.measurements.roles import is_connection_attempt
+from swarmproof.records.measurements.senders import NO_SENDER
 from swarmproof.records.service.diverted_samples import Block, Diversion, RedirectKind, redirect_kind
 from swarmproof.records.service.routes import Destination, route_of
-from swarmproof.records.service.senders import NO_SENDER
 
 #: Called with the name, destination, response and duration of a request whose redirect interrupts its user's service.
 redirect_listeners: Final[list[Callable[[str, str, Any, int], None]]] = []
@@ -300,3 +301,9 @@ def note_error(message: str) -> None:
     """Note an error that the script of the current user has logged."""
     if (life := life_of(getcurrent())) and not (life.failure and life.failure.cause is EndCause.FAILED_REQUEST):
         life.failure = Failure(EndCause.ERROR, message, monotonic_ns())
+
+
+def ready_ns(user: object) -> int:
+    """Return when the last request of one of our users ended; 0 for others. Our clients fire no event for a success."""
+    at_ns = attribute_of(attribute_of(user, "pace"), "ready_ns")
+    return at_ns if type(at_ns) is int else 0

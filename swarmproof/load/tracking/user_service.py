@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.tracking.class_service import ClassService
-from swarmproof.records.internal_errors import internal_errors
+from swarmproof.load.tracking.internal_errors import internal_errors
 from swarmproof.records.service.interruptions import Activity, Interruption, InterruptionEnd, InterruptionKind
 from swarmproof.records.service.rhythm import HISTORY, LONG_NS, Rhythm, Stream, overdue_after_ns
 from swarmproof.records.service.routes import NEW_PAGES, route_of

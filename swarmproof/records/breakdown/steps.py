@@ -8,9 +8,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain, groupby, pairwise
 from typing import Final, NamedTuple
 
+from swarmproof.records.derived.shape_classes import Absence
 from swarmproof.records.loads.demand import Segment, segments
 from swarmproof.records.loads.profile import LoadGroup
-from swarmproof.records.loads.shape_classes import Absence
 
 #: Requests are recorded by the second, so a shorter step cannot have figures.
 SHORTEST_S: Final = 1.0

@@ -40,18 +40,18 @@ from swarmproof.records.breakdown.steps import (
     shape_steps,
     with_absences,
 )
+from swarmproof.records.derived.planned_work import pauses_of_class
+from swarmproof.records.derived.shape_classes import absent_classes
 from swarmproof.records.loads.demand import arrivals_until
 from swarmproof.records.loads.outcome import Ending
-from swarmproof.records.loads.planned_work import pauses_of_class
 from swarmproof.records.loads.profile import REQUESTS, TASKS, LoadGroup
-from swarmproof.records.loads.shape_classes import absent_classes
 from swarmproof.records.measurements.histogram import lowest_equivalent_us, merge
 from swarmproof.records.measurements.latency import OK, RESPONSE, SERVICE, LatencyStore
 from swarmproof.records.measurements.latency_pages import outcomes_of
 from swarmproof.records.measurements.roles import Role
+from swarmproof.records.measurements.task_times import whole_tasks
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.span import Span
-from swarmproof.records.service.task_times import whole_tasks
 
 USERS: Final = "users"
 #: Nobody reads more rows of one schedule. Further stages are joined with their neighbours.

@@ -11,8 +11,8 @@ from operator import attrgetter
 from typing import Any, Final, NamedTuple
 
 from swarmproof.core.message import Message
-from swarmproof.protocols.grpc_codes import Code
-from swarmproof.records.histories.call_outcomes import READING, Answer, Delivery
+from swarmproof.core.network.grpc_codes import Code
+from swarmproof.records.histories.attempts import READING, Delivery, ServerAnswer
 from swarmproof.records.storage.streams import HistoryError
 
 #: The status of a gRPC call if the server sent OK. Other codes follow that, clear of HTTP's statuses.
@@ -37,7 +37,7 @@ _DELIVERIES: Final = (
     Delivery.UNSEEN,
 )
 _ANSWERED: Final = str(_DELIVERIES.index(Delivery.ANSWERED))
-_ANSWERS: Final = (None, Answer.REPLY, Answer.REFUSAL, Answer.ERROR, Answer.VIOLATION)
+_ANSWERS: Final = (None, ServerAnswer.REPLY, ServerAnswer.REFUSAL, ServerAnswer.ERROR, ServerAnswer.VIOLATION)
 _WITHOUT_ANSWER: Final = {
     None: "not observed",
     Delivery.NOT_SENT: "not sent",
@@ -61,7 +61,7 @@ class StoredAttempt(NamedTuple):
     delivery: Delivery | None
     #: What the server said: a status of HTTP or gRPC, or the answer and error code of another protocol.
     status: int | None = None
-    answer: Answer | None = None
+    answer: ServerAnswer | None = None
     code: str | None = None
     #: The client or the script reported a failure, whatever the server said.
     failed: bool = False
@@ -100,7 +100,7 @@ class StoredAttempt(NamedTuple):
             text = "failed"
         elif self.answer is None:
             text = _WITHOUT_ANSWER.get(self.delivery, "no response")
-        elif self.answer is Answer.REPLY:
+        elif self.answer is ServerAnswer.REPLY:
             text = "failed" if self.failed else "ok"
         else:
             text = f"{self.answer.name.lower()} {self.code or ''}".strip()

@@ -3,9 +3,9 @@
 import re
 from typing import Final
 
-from swarmproof.protocols.grpc_codes import Code
+from swarmproof.core.network.grpc_codes import Code
+from swarmproof.records.histories.attempts import Delivery, ServerAnswer
 from swarmproof.records.histories.block_traces import GRPC_OK, BlockTrace, Ending, StoredAttempt
-from swarmproof.records.histories.call_outcomes import Answer, Delivery
 
 _EARLIER: Final = re.compile(r"(\d{1,9}) earlier")
 _STATUS: Final = re.compile(r"(\d{3})(?:( \(failed\))| to (.*))?")
@@ -46,5 +46,5 @@ def _attempt(method: str, path: str, results: str) -> StoredAttempt:
     if result in Code.__members__:
         return attempt._replace(status=GRPC_OK + Code[result])
     if result in ("ok", "failed"):
-        return attempt._replace(answer=Answer.REPLY, failed=result == "failed")
+        return attempt._replace(answer=ServerAnswer.REPLY, failed=result == "failed")
     return attempt._replace(delivery=_DELIVERIES.get(result))

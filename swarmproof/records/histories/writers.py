@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
-from swarmproof.protocols.host import Host
+from swarmproof.core.network.addresses import Host
 from swarmproof.records.histories.history import history_of, is_write, steps_of
 from swarmproof.records.histories.operations import OK, OURS, HistoryError
 from swarmproof.records.run_directory import RunDirectory

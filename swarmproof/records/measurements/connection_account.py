@@ -4,7 +4,7 @@ from collections import Counter
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
-from swarmproof.records.measurements.second_counts import add_counts
+from swarmproof.records.second_counts import add_counts
 
 
 class DropCause(NamedTuple):

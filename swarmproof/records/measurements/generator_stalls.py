@@ -14,7 +14,7 @@ from typing import Any, Final, NamedTuple
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.records.measurements.bursts import WAIT_NS
-from swarmproof.records.measurements.second_counts import add_counts
+from swarmproof.records.second_counts import add_counts
 
 #: From this length on, a stall makes requests look as if they had hung.
 LONG_STALL_S: Final = WAIT_NS / NS_PER_S

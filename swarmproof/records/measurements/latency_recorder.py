@@ -19,7 +19,7 @@ from swarmproof.core.units import NS_PER_S, NS_PER_US
 from swarmproof.records.clock import read_clock
 from swarmproof.records.measurements.bursts import GAP_NS, WAIT_NS, Bursts, Ending, GrowingBurst
 from swarmproof.records.measurements.histogram import NO_TIMES, GrowingHistogram, Histogram, Ints, merge
-from swarmproof.records.service.senders import NO_SENDER, Entries, join_senders
+from swarmproof.records.measurements.senders import NO_SENDER, Entries, join_senders
 from swarmproof.records.storage.appending import Appender
 
 OK = 0
@@ -53,7 +53,7 @@ _TAKEN_WITHIN = 10
 #: "bursts": operation -> second -> see `Bursts.pack`.
 #: "refused": operation -> second -> how many calls a circuit breaker refused; "of_listeners": a delta of the requests
 #: of `test_start` and `test_stop`, for which release 0.4.0 wrote "listeners": [operation, outcome, count].
-#: "senders" and "shared" divide these entries by user class: see `swarmproof.records.service.senders`.
+#: "senders" and "shared" divide these entries by user class: see `swarmproof.records.measurements.senders`.
 #: A master's merged delta has "sums" in place of operations and bursts: [operation, second, whether it is of rows
 #: without failures, outcomes, packed response, packed service, stored bursts], and the sender of each in
 #: "sum_senders". Its "blur_ns" says how far the seconds of its workers lie beside its own.

@@ -5,7 +5,7 @@ from pathlib import Path
 import msgpack
 
 from swarmproof.records.measurements.latency import LatencyStore, clock_of_run
-from swarmproof.records.merging.merged_file import read_batches
+from swarmproof.records.measurements.latency.merged_file import read_batches
 from swarmproof.records.run_directory import RunDirectory
 
 

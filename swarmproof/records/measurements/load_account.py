@@ -13,9 +13,9 @@ from typing import Any, Final, NamedTuple
 from swarmproof.core.units import NS_PER_S
 from swarmproof.records.measurements.connection_account import ConnectionAccount
 from swarmproof.records.measurements.latency_recorder import FAILED, NO_RESPONSE, OK, OUTCOMES, UNKNOWN
-from swarmproof.records.measurements.second_counts import add_counts
+from swarmproof.records.measurements.task_times import TaskEnd
+from swarmproof.records.second_counts import add_counts
 from swarmproof.records.service.queue_use import QueueUse
-from swarmproof.records.service.task_times import TaskEnd
 
 #: A script can make up task names without end. Further ones are counted under `OTHER_TASKS`.
 MAX_TASK_NAMES: Final = 1000

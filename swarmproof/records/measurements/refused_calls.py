@@ -6,8 +6,8 @@ from typing import Final
 
 from swarmproof.records.measurements.histogram import NO_TIMES
 from swarmproof.records.measurements.latency_recorder import FAILED
-from swarmproof.records.service.sender_pages import SenderPages
-from swarmproof.records.service.senders import NO_SENDER
+from swarmproof.records.measurements.sender_pages import SenderPages
+from swarmproof.records.measurements.senders import NO_SENDER
 
 #: In place of the operation: the engine asks the breaker before it chooses one, and releases up to 0.4.0 recorded none.
 UNNAMED: Final = ""

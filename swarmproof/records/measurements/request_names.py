@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from swarmproof.core.redaction import redact
 from swarmproof.records.measurements.roles import CONNECT, LISTEN
+from swarmproof.records.service.routes import ANY_ID, without_ids
 
 MAX_NAMES: Final = 200
 #: Where the names of all processes come together the limit is so many times that of one.
@@ -29,10 +30,6 @@ ADVICE: Final = 'group URLs that contain ids with name=, as in name="/items/{id}
 _FEW: Final = 20
 #: These rows are not those of requests.
 _ALWAYS_KEPT: Final = (CONNECT, LISTEN)
-#: The variable parts of a name: a query, words with a digit, and the numbered stand-ins of a redirect's tokens.
-VARIABLE: Final = re.compile(r"\?.*|\b[^\W\d]*\d[\w-]*|\*\*\*\d+")
-#: In a route such as `PUT /notes/#`, it matches any one part of a name.
-ANY_ID: Final = "#"
 _SEPARATOR: Final = re.compile(r"([ /?&=])")
 #: The rest of a longer name is one part, which bounds the search for routes.
 _MAX_SEPARATORS: Final = 32
@@ -106,11 +103,6 @@ class RequestNames:
         self._shapes.add(shape)
         self._counted += 1
         return True
-
-
-def without_ids(text: str) -> str:
-    """Replace the query and each word with a digit. This is the only rule that finds ids in a single name."""
-    return VARIABLE.sub(ANY_ID, text)
 
 
 def is_folded(operation: str) -> bool:

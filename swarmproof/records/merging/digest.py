@@ -18,7 +18,7 @@ from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.measurements.histogram import NO_TIMES, Packed
 from swarmproof.records.measurements.latency_recorder import Delta, Extent, joined, recorded_in, requests_in
 from swarmproof.records.measurements.quick_failures import split_times
-from swarmproof.records.service.senders import Entries, by_sender, join_senders
+from swarmproof.records.measurements.senders import Entries, by_sender, join_senders
 
 #: The result of `DigestBuilder.pack`.
 Digest = dict[str, Any]

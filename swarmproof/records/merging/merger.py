@@ -5,10 +5,9 @@ from collections.abc import Callable
 from typing import Final
 
 from swarmproof.records.clock import Reading
-from swarmproof.records.internal_errors import internal_errors
+from swarmproof.records.measurements.latency.merged_file import MergedLog, Source
 from swarmproof.records.measurements.latency_recorder import INVALID_DELTA, Delta
 from swarmproof.records.merging.digest import Digest
-from swarmproof.records.merging.merged_file import MergedLog, Source
 from swarmproof.records.merging.sums import merge_digests
 from swarmproof.records.run_directory import RunDirectory
 
@@ -20,10 +19,15 @@ _MAX_ARRAY_BYTES: Final = 4 << 20
 
 
 class Merger:
-    """Passes merged deltas, whose times are of `clock`, to `add`. Call `merge` once a second."""
+    """Passes merged deltas, whose times are of `clock`, to `add`. Call `merge` once a second.
 
-    def __init__(self, run: RunDirectory, clock: Reading, add: Callable[[Delta], None]) -> None:
-        self._clock, self._add = clock, add
+    `on_invalid` gets the exception of a batch that cannot be merged.
+    """
+
+    def __init__(
+        self, run: RunDirectory, clock: Reading, add: Callable[[Delta], None], on_invalid: Callable[[Exception], None]
+    ) -> None:
+        self._clock, self._add, self._on_invalid = clock, add, on_invalid
         self._log = MergedLog(run, clock)
         self._digests: list[Digest] = []
         self._sources: list[Source] = []
@@ -50,7 +54,7 @@ class Merger:
                 self._add(delta)
             self._log.append(sources, deltas)
         except INVALID_DELTA as error:  # the verdict reads these parts from the workers' files
-            internal_errors.add(error)  # the end of the load and `abort` depend on the live figures
+            self._on_invalid(error)  # the end of the load and `abort` depend on the live figures
             logger.error("the live figures lack %d reports, because one of them is invalid: %r", len(digests), error)
 
     def close(self) -> None:

@@ -15,9 +15,9 @@ from swarmproof.records.measurements.distribution import DistributionSum, checke
 from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.measurements.histogram import Ints
 from swarmproof.records.measurements.latency_recorder import Delta, joined
+from swarmproof.records.measurements.senders import join_senders
+from swarmproof.records.measurements.task_times import summed_tasks
 from swarmproof.records.merging.digest import ROW, Digest, RowKind, decompressed
-from swarmproof.records.service.senders import join_senders
-from swarmproof.records.service.task_times import summed_tasks
 
 #: Counting in a table is quicker than sorting while the table has at most so many cells for each value.
 _CELLS_PER_VALUE: Final = 8

@@ -4,7 +4,7 @@ from collections import Counter
 from typing import Any, Final, NamedTuple
 
 from swarmproof.core.redaction import redact
-from swarmproof.records.measurements.second_counts import add_counts
+from swarmproof.records.second_counts import add_counts
 
 #: Classes, tasks and names have limits of their own, but their combinations do not. No limit covers further ones.
 _MAX_PLACES: Final = 10_000

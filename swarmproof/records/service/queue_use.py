@@ -4,7 +4,7 @@ from collections import Counter
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from swarmproof.records.measurements.second_counts import add_counts
+from swarmproof.records.second_counts import add_counts
 
 #: By user class and queue, the users of this process that are waiting for a row now.
 queue_waiters: Final = Counter[tuple[str, str]]()

@@ -8,7 +8,6 @@ from typing import Any, Final, NamedTuple
 
 from swarmproof.core.redaction import HIDDEN
 from swarmproof.core.redaction.urls import without_tokens
-from swarmproof.records.measurements.request_names import without_ids
 
 #: Stands for destinations that do not repeat, such as the page of each new object.
 NEW_PAGES: Final = "(new pages)"
@@ -17,6 +16,15 @@ _MAX_PAIRS: Final = 2_000
 #: Enough to tell one page from a new page each time, and too few to reveal a token.
 _STAND_INS: Final = 100
 _NUMBERED: Final = re.compile(rf"{re.escape(HIDDEN)}\d+")
+#: The variable parts of a name: a query, words with a digit, and the numbered stand-ins of a redirect's tokens.
+VARIABLE: Final = re.compile(r"\?.*|\b[^\W\d]*\d[\w-]*|\*\*\*\d+")
+#: In a route such as `PUT /notes/#`, it matches any one part of a name.
+ANY_ID: Final = "#"
+
+
+def without_ids(text: str) -> str:
+    """Replace the query and each word with a digit. This is the only rule that finds ids in a single name."""
+    return VARIABLE.sub(ANY_ID, text)
 
 
 @functools.lru_cache(maxsize=4096)

@@ -8,10 +8,10 @@ from swarmproof.core.yielding import interruptible
 from swarmproof.judge.limit_language.limits import AFTER, BEFORE, DURING
 from swarmproof.judge.outages.baseline import ENOUGH, LUCK, Counts
 from swarmproof.judge.outages.recovery import Slowdown
+from swarmproof.records.derived.reach import FaultReach
 from swarmproof.records.measurements.histogram import Histogram
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.faults import FaultRecord
-from swarmproof.records.run.reach import FaultReach
 from swarmproof.report.changes.detection import (
     FACTOR,
     Change,

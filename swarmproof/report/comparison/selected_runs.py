@@ -9,7 +9,7 @@ from swarmproof.judge.limit_language.limit_names import find_request
 from swarmproof.judge.limit_language.limits import Limit
 from swarmproof.judge.limit_language.selector_syntax import EACH, Key, Selector
 from swarmproof.judge.limit_language.selectors import Selection, expanded, is_each, selection_of
-from swarmproof.records.loads.planned_work import pauses_of_class
+from swarmproof.records.derived.planned_work import pauses_of_class
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.refused_calls import RefusedCalls
 from swarmproof.report.comparison.change import Change, GateError

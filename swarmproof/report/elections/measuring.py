@@ -17,8 +17,8 @@ from swarmproof.core.units import NS_PER_S, NS_PER_US
 from swarmproof.core.yielding import interruptible
 from swarmproof.judge.outages.affected import Clients
 from swarmproof.records.clocks import CLOCKS_JSON
+from swarmproof.records.derived.timings import Timing, read_timings
 from swarmproof.records.histories.operations import HistoryError
-from swarmproof.records.histories.timings import Timing, read_timings
 from swarmproof.records.measurements.histogram import Histogram, merge, supports
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK, UNKNOWN, LatencyStore
 from swarmproof.records.measurements.request_names import NOT_DONE_SUFFIX

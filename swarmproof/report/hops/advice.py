@@ -5,10 +5,10 @@ from typing import Final
 
 from swarmproof.core.listing import name_some
 from swarmproof.records.hops import HopFigures
+from swarmproof.records.store_activity import DISK, LOCK, RUNNING, WAL
 from swarmproof.report.hops.figures import is_one_or_more
 from swarmproof.report.hops.state import CpuLimit
 from swarmproof.report.hops.waiting import Waiting
-from swarmproof.targets.stores.activity import DISK, LOCK, RUNNING, WAL
 
 #: A fact explains the waiting if it concerns this share of the calls or queries.
 _LARGE_SHARE: Final = 0.25

@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 from swarmproof.core.units import NS_PER_S
 from swarmproof.records.hops import Row
 from swarmproof.records.run.resources import CpuDemand, Sample
-from swarmproof.targets.stores.activity import LOCK
+from swarmproof.records.store_activity import LOCK
 
 #: A use is near a limit from this share of it, and at the limit within the same distance above.
 _NEAR: Final = 0.85

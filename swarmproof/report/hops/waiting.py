@@ -15,13 +15,12 @@ from statistics import fmean, median
 from typing import Final, NamedTuple
 
 from swarmproof.judge.finding import Finding
-from swarmproof.records.hops import FIRST_AGE_MS, Hop, HopFigures, HopRecord, Row
+from swarmproof.records.hops import FIRST_AGE_MS, HANDSHAKE_SEGMENTS, Hop, HopFigures, HopRecord, Row
 from swarmproof.records.run.traffic import LOAD
+from swarmproof.records.store_activity import StoreActivity
 from swarmproof.report.hops.figures import Means, Period, before, end_of, is_large_change, last_seconds, rows_in
 from swarmproof.report.hops.instances import Uneven, find_uneven, split
 from swarmproof.report.hops.state import CpuUse, active_queries
-from swarmproof.supervisor.watch.hops.connections import HANDSHAKE_SEGMENTS
-from swarmproof.targets.stores.activity import StoreActivity
 
 #: Without a limit, a call waits if it is older than this, and there are more such calls than usual.
 _LONG_S: Final = 0.1

@@ -5,7 +5,7 @@ import re
 from http import HTTPStatus
 from typing import Final
 
-from swarmproof.protocols.grpc_codes import Code
+from swarmproof.core.network.grpc_codes import Code
 from swarmproof.records.measurements import violations
 
 OTHER_ERROR: Final = "other error"

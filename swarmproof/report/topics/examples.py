@@ -10,11 +10,11 @@ from typing import Any, Final
 
 from swarmproof.core.units import NS_PER_S, NS_PER_US
 from swarmproof.core.yielding import interruptible
+from swarmproof.records.derived.reach import FaultReach
 from swarmproof.records.examples.logs import ExampleLogs
 from swarmproof.records.examples.selection import words_of
 from swarmproof.records.examples.stored import MAX_EXAMPLES, PRIVATE_EXAMPLES, Example
 from swarmproof.records.run.faults import FaultPeriod, FaultRecord
-from swarmproof.records.run.reach import FaultReach
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.service.interruptions import Interruption, InterruptionEnd, InterruptionKind
 from swarmproof.records.service.routes import route_of

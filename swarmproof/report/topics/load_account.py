@@ -21,8 +21,8 @@ from swarmproof.records.loads.profile import TASKS
 from swarmproof.records.loads.wording import describe_classes
 from swarmproof.records.measurements.evidence import USERS_DIED
 from swarmproof.records.measurements.roles import Role
+from swarmproof.records.measurements.task_times import TaskEnds
 from swarmproof.records.run.load_info import LoadInfo
-from swarmproof.records.service.task_times import TaskEnds
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
 

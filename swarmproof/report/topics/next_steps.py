@@ -13,8 +13,8 @@ from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds.spelling import spell_options
 from swarmproof.judge.kinds.table import kind_of
 from swarmproof.judge.questions import LIMITS, RECOVERY
+from swarmproof.records.derived.reach import Server
 from swarmproof.records.run.invocation import Way
-from swarmproof.records.run.reach import Server
 from swarmproof.report.causes.slowest import with_slowest
 from swarmproof.report.contents import Contents
 from swarmproof.report.hops.advice import advice_for

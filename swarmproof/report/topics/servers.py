@@ -9,8 +9,8 @@ from swarmproof.judge.limit_language.limits import Limit, stored_limits
 from swarmproof.judge.limit_language.selectors import selection_for
 from swarmproof.judge.limit_language.stages import in_stage
 from swarmproof.judge.questions import LIMITS
+from swarmproof.records.derived.reach import Server
 from swarmproof.records.measurements.violations import INFORMATIONAL
-from swarmproof.records.run.reach import Server
 
 if TYPE_CHECKING:
     from swarmproof.report.contents import Contents

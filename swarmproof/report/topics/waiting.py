@@ -25,23 +25,23 @@ from swarmproof.judge.limit_language.phases import stretches_for
 from swarmproof.judge.limit_language.stages import in_stage
 from swarmproof.judge.questions import FAILING, LIMITS
 from swarmproof.judge.questions import RECOVERY as RECOVERY_QUESTION
+from swarmproof.records.derived.reach import Server
 from swarmproof.records.hops import Hop, HopFigures, HopRecord, Row
-from swarmproof.records.internal_errors import line_of
 from swarmproof.records.measurements.during import periods_of
 from swarmproof.records.measurements.evidence import BLOCKED_AFTER_S
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.faults import FaultRecord
-from swarmproof.records.run.reach import Server
+from swarmproof.records.run.internal_errors import line_of
 from swarmproof.records.run.resources import ResourceReader
 from swarmproof.records.run.traffic import LOAD, UNIDENTIFIED
+from swarmproof.records.store_activity import DISK, LOCK, RUNNING, WAL, StoreActivity
 from swarmproof.report.hops.figures import Period, confirmed, is_one_or_more
 from swarmproof.report.hops.instances import Uneven
 from swarmproof.report.hops.state import CpuLimit, CpuUse, cpu_near_limit
 from swarmproof.report.hops.waiting import Obstacle, Onward, Question, Waiting, find_waiting
 from swarmproof.report.numbers import count, in_words, some
 from swarmproof.report.topics.servers import servers_of_findings, servers_of_limit
-from swarmproof.targets.stores.activity import DISK, LOCK, RUNNING, WAL, StoreActivity
 
 if TYPE_CHECKING:
     from swarmproof.report.contents import Contents

@@ -5,8 +5,8 @@ from collections.abc import Sequence
 from pathlib import PurePath
 from typing import Final
 
+from swarmproof.core.network.addresses import Host
 from swarmproof.protocols.errors import LocalProtocolError
-from swarmproof.protocols.host import Host
 from swarmproof.targets.base import LOOPBACK, Member, Target
 from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.stores.address import parse_store_host

@@ -13,8 +13,8 @@ from swarmproof.client.connections.connection import Connection
 from swarmproof.client.connections.session import Session
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.recording.failures import ConnectFailed, ReplyTimeout
+from swarmproof.core.network.addresses import Host, format_address
 from swarmproof.protocols.etcd import EtcdCodec
-from swarmproof.protocols.host import Host, format_address
 from swarmproof.protocols.kv import APPEND, ERROR, NOT_LEADER, WRITES, KvReply, KvRequest
 from swarmproof.systems.etcd.member import LOGIN_IS_DUE, member_at
 from swarmproof.systems.etcd.quota import guard_of

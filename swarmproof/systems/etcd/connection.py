@@ -6,8 +6,8 @@ predecessor's term until its own first entry is through: who waits for a new lea
 
 from collections.abc import Callable, Iterator, Sequence
 
+from swarmproof.core.network.addresses import format_address
 from swarmproof.protocols.etcd import EtcdCodec
-from swarmproof.protocols.host import format_address
 from swarmproof.protocols.kv import KvReply, KvRequest
 from swarmproof.targets.kv_client import KvConnection
 

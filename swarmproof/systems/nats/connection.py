@@ -8,7 +8,7 @@ from collections.abc import Awaitable
 from importlib.util import find_spec
 from typing import Any, Final
 
-from swarmproof.protocols.host import format_address
+from swarmproof.core.network.addresses import format_address
 from swarmproof.targets.stores.store import Node
 from swarmproof.targets.stores.tasks import abandon
 from swarmproof.targets.stores.tls import parse_switch

@@ -12,9 +12,9 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Sequence
 from typing import Any, Final, NamedTuple
 
+from swarmproof.records.store_activity import DISK, LOCK, RUNNING, WAL, StoreActivity
 from swarmproof.systems.postgres.store import PostgresStore
 from swarmproof.targets.store_cluster import connected
-from swarmproof.targets.stores.activity import DISK, LOCK, RUNNING, WAL, StoreActivity
 from swarmproof.targets.stores.store import Node
 
 #: The `application_name` of the supervisor's connections as the application's role.

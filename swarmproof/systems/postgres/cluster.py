@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import ClassVar, Final
 
+from swarmproof.records.store_activity import StoreActivity
 from swarmproof.systems.postgres import QUERY_URL
 from swarmproof.systems.postgres.activity import read_activity
 from swarmproof.systems.postgres.node import ADMINISTRATOR, CATALOG_ONLY, ROLE, PostgresMember
@@ -25,7 +26,6 @@ from swarmproof.targets.store_cluster import (
     connected,
     require_library,
 )
-from swarmproof.targets.stores.activity import StoreActivity
 from swarmproof.targets.stores.answering import words_of
 from swarmproof.targets.stores.store import Node
 

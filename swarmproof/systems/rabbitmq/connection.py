@@ -7,7 +7,7 @@ from typing import Any, Final
 import amqp
 from amqp.transport import SSLTransport
 
-from swarmproof.protocols.host import format_address
+from swarmproof.core.network.addresses import format_address
 from swarmproof.targets.stores.store import Node
 
 # The range of each numeric parameter. 0 is allowed, too: no heartbeats, or the default.

@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 
 from redis.exceptions import NoPermissionError, ResponseError
 
-from swarmproof.protocols.host import format_address
+from swarmproof.core.network.addresses import format_address
 from swarmproof.records.steps import advance
 from swarmproof.systems.redis.connection import address_of, info, refuse_key_proxy, replication_of, text_of
 from swarmproof.targets.stores.answering import Withheld

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from swarmproof.protocols.host import format_address
+from swarmproof.core.network.addresses import format_address
 from swarmproof.systems.redis.store import RedisStore
 from swarmproof.targets.stores.store import Node, Preflight, Standing
 

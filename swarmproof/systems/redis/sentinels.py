@@ -7,7 +7,8 @@ from typing import Any, Final
 
 from redis.exceptions import AuthenticationError, NoPermissionError, RedisError
 
-from swarmproof.protocols.host import format_address, parse_addresses
+from swarmproof.core.network.addresses import format_address
+from swarmproof.protocols.host import parse_addresses
 from swarmproof.systems.redis.connection import CONNECT_WITHIN_S, info, open_connection, text_of
 from swarmproof.targets.stores.store import Node
 

@@ -11,7 +11,7 @@ from redis.commands import CoreCommands
 from redis.crc import key_slot
 from redis.exceptions import AskError, MovedError, RedisError, ResponseError
 
-from swarmproof.protocols.host import format_address
+from swarmproof.core.network.addresses import format_address
 from swarmproof.systems.redis.connection import NotSent, address_of, open_connection, text_of
 from swarmproof.targets.stores.store import Node
 

@@ -16,7 +16,7 @@ import secrets
 from contextlib import ExitStack, closing
 from typing import Any, ClassVar, Final
 
-from swarmproof.protocols.host import format_address
+from swarmproof.core.network.addresses import format_address
 from swarmproof.targets.stores.store import RUN_KEY_SUFFIX, Node, Preflight, Standing, Store
 from swarmproof.targets.stores.tls import parse_switch
 from swarmproof.targets.stores.url_check import refuse_unknown

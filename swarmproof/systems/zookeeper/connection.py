@@ -5,7 +5,7 @@ import time
 from contextlib import suppress
 from typing import Any, Final
 
-from swarmproof.protocols.host import format_address
+from swarmproof.core.network.addresses import format_address
 from swarmproof.targets.stores.store import Node
 
 # After as much silence a session is lost. Servers grant 2 to 20 of their ticks.

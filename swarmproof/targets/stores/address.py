@@ -14,7 +14,8 @@ from types import MappingProxyType
 from typing import Final, NamedTuple
 from urllib.parse import quote, unquote
 
-from swarmproof.protocols.host import BadHost, Host, parse_addresses
+from swarmproof.core.network.addresses import Host
+from swarmproof.protocols.host import BadHost, parse_addresses
 from swarmproof.targets.stores.schemes import default_port, resolve_scheme, scheme_of
 from swarmproof.targets.stores.store import Node
 from swarmproof.targets.stores.tls import Tls, split_tls

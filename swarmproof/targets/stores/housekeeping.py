@@ -20,9 +20,10 @@ from typing import Any, Final
 import gevent
 from gevent import monkey
 
+from swarmproof.core.network.addresses import format_address
 from swarmproof.core.process_identity import identify
 from swarmproof.core.redaction import redact, remember_secret
-from swarmproof.protocols.host import BadHost, format_address
+from swarmproof.protocols.host import BadHost
 from swarmproof.records.step_progress import StallTimer
 from swarmproof.records.steps import observing
 from swarmproof.targets.stores.address import HIDDEN, parse_store_host

@@ -3,7 +3,8 @@
 from collections.abc import Collection
 from difflib import get_close_matches
 
-from swarmproof.protocols.host import BadHost, Host
+from swarmproof.core.network.addresses import Host
+from swarmproof.protocols.host import BadHost
 from swarmproof.targets.stores.address import Login
 from swarmproof.targets.stores.store import Store
 

@@ -23,7 +23,8 @@ from swarmproof.core.redaction.urls import without_tokens
 from swarmproof.load.locust_adapter.http_clients.diversions import diversion
 from swarmproof.load.locust_adapter.http_clients.response_classes import set_response_class
 from swarmproof.load.script.script_source import is_within
-from swarmproof.records.histories.call_outcomes import READING, http_writes
+from swarmproof.load.tracking.call_outcomes import http_writes
+from swarmproof.records.histories.attempts import READING
 from swarmproof.workloads.ledger.readers.read_client import CONNECT_S, STALL_S, ReadClient, Response, login_advice
 
 if TYPE_CHECKING:

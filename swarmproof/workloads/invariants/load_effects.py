@@ -26,8 +26,9 @@ from swarmproof.load.locust_adapter.http_clients.diversions import diversion
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.script.observers import is_observing, observing
 from swarmproof.load.tracking.call_log import unobserved
+from swarmproof.load.tracking.call_outcomes import CallOutcome
 from swarmproof.load.tracking.graphql import is_graphql
-from swarmproof.records.histories.call_outcomes import Answer, CallOutcome
+from swarmproof.records.histories.attempts import ServerAnswer
 from swarmproof.records.run.run_info import LoadEffects
 from swarmproof.workloads.ledger.readers.read_client import BrokenReader, ReadClient, ReadError
 
@@ -98,8 +99,8 @@ class LoadWatch:
                 unsubscribe(self._on_attempt)
         elif not is_observing() and (key := (name, is_starting_or_stopping_user())) not in self._reported:
             self._reported.add(key)
-            place = diversion(call.path, call.location) if call.answer is Answer.REDIRECT else ""
-            is_doubtful = bool(place) or call.answer not in (Answer.REPLY, Answer.REDIRECT)
+            place = diversion(call.path, call.location) if call.answer is ServerAnswer.REDIRECT else ""
+            is_doubtful = bool(place) or call.answer not in (ServerAnswer.REPLY, ServerAnswer.REDIRECT)
             # With a query or with GraphQL, one path may serve logins too.
             address = "" if call.query or is_graphql(call.request) else redact(call.path)
             report = [redact(name), address, key[1], call.code == 201, is_doubtful, redact(place)]

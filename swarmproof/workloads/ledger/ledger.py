@@ -7,11 +7,11 @@ from collections.abc import Callable, Iterable, Sequence
 from datetime import timedelta
 from typing import Any, Final
 
+from swarmproof.core.network.grpc_codes import Code
 from swarmproof.core.redaction import redact
 from swarmproof.load.locust_adapter.frames import is_rerun
 from swarmproof.load.process import always_record  # noqa: F401  (attaches itself, so plain `locust` records and judges)
 from swarmproof.load.tracking.recorder import recorder
-from swarmproof.protocols.grpc_codes import Code
 from swarmproof.records.durations import parse_duration_s
 from swarmproof.records.histories.block_traces import GRPC_OK, status_name
 from swarmproof.records.histories.entry_values import Values, values_of

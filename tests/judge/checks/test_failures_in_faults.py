@@ -6,9 +6,9 @@ import pytest
 
 from swarmproof.judge.checks.observations import failed_requests
 from swarmproof.judge.outages.deadline import Deadline
+from swarmproof.records.derived.reach import FaultReach
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
 from swarmproof.records.run.faults import FaultPeriod
-from swarmproof.records.run.reach import FaultReach
 from swarmproof.records.run.run_info import RunInfo
 
 S = 10**9

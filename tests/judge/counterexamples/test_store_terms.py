@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from swarmproof.core.network.addresses import Host
 from swarmproof.judge.case import Case
 from swarmproof.judge.counterexamples.losses import EMPTIED, NOT_REPLICATED, NOT_STORED, TAKEN_BACK, losses
 from swarmproof.judge.counterexamples.store_terms import (
@@ -14,7 +15,6 @@ from swarmproof.judge.counterexamples.store_terms import (
     explain_transactions,
 )
 from swarmproof.judge.history import read_history
-from swarmproof.protocols.host import Host
 from swarmproof.records.histories.operations import Operation, OperationLog
 from swarmproof.records.histories.writers import Writer, record_writer
 from swarmproof.records.run.faults import FaultRecord

@@ -6,8 +6,8 @@ from functools import cache
 from pathlib import Path
 from typing import NamedTuple
 
+from swarmproof.records.integrity.file_list import write_file_list
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.records.storage.file_list import write_file_list
 from swarmproof.targets.runtime.sockets.loopback import accepts
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.support.processes import ROOT, wait_until

@@ -10,8 +10,8 @@ from swarmproof.client.recording.failures import RequestFailure
 from swarmproof.client.recording.requests import Recording
 from swarmproof.load.locust_adapter.runtime.internal_errors import attempt
 from swarmproof.load.tracking.call_log import CallLog
+from swarmproof.load.tracking.internal_errors import bookkeeping, internal_errors, is_internal
 from swarmproof.load.tracking.lineage import note_failure
-from swarmproof.records.internal_errors import bookkeeping, internal_errors, is_internal
 
 
 @pytest.fixture

@@ -16,8 +16,8 @@ import pytest
 
 from swarmproof.records.histories.operations import read_operations
 from swarmproof.records.measurements.latency import LatencyStore, clock_of_run
+from swarmproof.records.measurements.latency.merged_file import MergedLatency
 from swarmproof.records.measurements.violations import read_violations
-from swarmproof.records.merging.merged_file import MergedLatency
 from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import LATENCY_HLOG, REQUESTS_CSV, REQUESTS_JSON, RUN_JSON, RunDirectory
 from swarmproof.report.numbers import count

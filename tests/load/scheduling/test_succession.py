@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 
 from swarmproof.commands.new.plan import plan_text
+from swarmproof.records.derived.spikes import plans_spike
 from swarmproof.records.loads.demand import active_periods, amount
 from swarmproof.records.loads.fault_delays import FIRST_WRITE_WITHIN_S, latest_first_fault_s
 from swarmproof.records.loads.load import Load, LoadError
 from swarmproof.records.loads.outcome import Ending
 from swarmproof.records.loads.profile import LoadProfile
 from swarmproof.records.loads.resolution import DeclaredClass, LoadOptions, ends_before, resolve
-from swarmproof.records.loads.spikes import plans_spike
 from swarmproof.records.loads.succession import in_start_order
 from swarmproof.records.run.faults import read_faults
 from swarmproof.report.contents import read_contents

@@ -9,8 +9,8 @@ from locust import User
 
 from swarmproof.judge import judge
 from swarmproof.load.script.script_exceptions import on_user_error
+from swarmproof.load.tracking.lineage import note_loss
 from swarmproof.load.tracking.recorder import recorder
-from swarmproof.records.measurements.evidence import note_loss
 from swarmproof.records.run_directory import RUN_JSON
 from tests.locustfiles.runs import LocustRun, run_locust
 from tests.users.test_framed import LineServer

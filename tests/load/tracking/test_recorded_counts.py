@@ -3,8 +3,8 @@
 import pytest
 
 from swarmproof.records.measurements.evidence import Evidence, Place
+from swarmproof.records.measurements.latency.recorded_counts import add_delta, counts_of_store
 from swarmproof.records.service.control_counts import RecordedCounts
-from swarmproof.records.service.recorded_counts import add_delta, counts_of_store
 from tests.judge.outages.test_reconnects import CALL, Session
 
 

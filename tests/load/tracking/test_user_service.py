@@ -7,8 +7,8 @@ import pytest
 
 from swarmproof.load.tracking.task_runs import TaskRuns
 from swarmproof.records.measurements.evidence import Evidence
+from swarmproof.records.measurements.task_times import TaskEnd, TaskScope, TaskTimes, summed_tasks
 from swarmproof.records.service.interruptions import Activity, InterruptionEnd
-from swarmproof.records.service.task_times import TaskEnd, TaskScope, TaskTimes, summed_tasks
 from tests.load.tracking.process import Process, fail, ns, reply, ticks
 
 

@@ -9,6 +9,7 @@ from hpack import Decoder
 from hypothesis import given
 from hypothesis import strategies as st
 
+from swarmproof.core.network.grpc_codes import Code
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.grpc import (
     TOO_LARGE,
@@ -20,7 +21,6 @@ from swarmproof.protocols.grpc import (
     status_in,
     timeout_field,
 )
-from swarmproof.protocols.grpc_codes import Code
 
 LIMIT = 200
 CUTS = st.lists(st.integers(0, 600), max_size=12)

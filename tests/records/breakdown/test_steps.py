@@ -7,8 +7,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from swarmproof.records.breakdown.steps import Step, bounded, first_seconds, planned_steps, shape_steps, with_absences
+from swarmproof.records.derived.shape_classes import Absence
 from swarmproof.records.loads.profile import LoadGroup, stored
-from swarmproof.records.loads.shape_classes import Absence
 from swarmproof.records.rates import parse_stages
 
 

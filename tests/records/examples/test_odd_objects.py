@@ -14,9 +14,9 @@ from requests import Request, Response
 from swarmproof.client.recording.failures import RequestFailure, ServerError
 from swarmproof.load.script.exchanges import QuotedCredentials, RawExchange
 from swarmproof.load.script.failure_examples import FailureExamples
+from swarmproof.load.tracking.internal_errors import internal_errors
 from swarmproof.load.tracking.latest_reply import KeptReply
 from swarmproof.load.tracking.recorder import recorder
-from swarmproof.records.internal_errors import internal_errors
 from swarmproof.records.measurements.evidence import Place
 
 

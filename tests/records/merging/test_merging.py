@@ -15,6 +15,8 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.incidents import find_incidents
 from swarmproof.judge.outages.subjects import Requests
 from swarmproof.load.fleet.distributed.record_transfer import Shipper
+from swarmproof.records.integrity.damage import open_salvaged
+from swarmproof.records.integrity.file_list import write_file_list
 from swarmproof.records.measurements.bursts import Ending
 from swarmproof.records.measurements.distribution import Distribution
 from swarmproof.records.measurements.evidence import USERS_QUIET, Evidence, Place
@@ -30,17 +32,15 @@ from swarmproof.records.measurements.latency import (
     LatencyRecorder,
     LatencyStore,
 )
+from swarmproof.records.measurements.latency.merged_file import MERGED_LATENCY, MergedLatency, read_batches
 from swarmproof.records.measurements.latency_recorder import Extent
 from swarmproof.records.measurements.latency_tail import LatencyTail
 from swarmproof.records.measurements.metrics import COMPLETE, METRIC
 from swarmproof.records.merging import sums
 from swarmproof.records.merging.digest import DigestBuilder
-from swarmproof.records.merging.merged_file import MERGED_LATENCY, MergedLatency, read_batches
 from swarmproof.records.merging.merger import Merger
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError
-from swarmproof.records.storage.damage import open_salvaged
-from swarmproof.records.storage.file_list import write_file_list
 
 START_S, WARM_S, OUTAGE_S = 5000, 2, 7.3
 CLOCK = [START_S * NS_PER_S, 1_800_000_000 * NS_PER_S]
@@ -61,7 +61,9 @@ class Fleet:
         self.live = LatencyStore(CLOCK)
         offsets_ns = [seed % 2 * self._random.randrange(-(10**12), 10**12) for _ in range(5)]
         workers = [self._reports(number, offset_ns) for number, offset_ns in enumerate(offsets_ns)]
-        with contextlib.closing(Merger(self.run, CLOCK, self.live.add)) as merger:
+        with contextlib.closing(
+            Merger(self.run, CLOCK, self.live.add, lambda error: pytest.fail(repr(error)))
+        ) as merger:
             for reports in zip(*workers, strict=True):
                 for report in filter(None, reports):
                     for digest in report["digests"] if self._random.random() >= lost_share else ():
@@ -190,7 +192,7 @@ def test_lost_reports_and_a_killed_master_leave_the_rest_to_the_files(tmp_path: 
 def test_a_damaged_digest_is_left_to_the_files(tmp_path: Path, damaged: bytes) -> None:
     run, added = RunDirectory.create(tmp_path, "fleet"), list[Delta]()
     digest = DigestBuilder(LatencyRecorder().take(), Extent()).pack()
-    with contextlib.closing(Merger(run, CLOCK, added.append)) as merger:
+    with contextlib.closing(Merger(run, CLOCK, added.append, lambda _: None)) as merger:
         for sent in (digest | {"compressed": damaged}, digest):
             merger.add("worker", sent)
             merger.merge()

@@ -9,12 +9,13 @@ from pathlib import Path
 
 import pytest
 
+from swarmproof.core.network.addresses import Host
 from swarmproof.load.fleet.distributed.record_transfer import Receiver, Shipper
 from swarmproof.load.startup.run_directory import mark
-from swarmproof.protocols.host import Host
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.operations import OperationLog
 from swarmproof.records.histories.writers import Writer, record_writer
+from swarmproof.records.integrity.damage import open_salvaged
 from swarmproof.records.measurements.breakers import BreakerLog
 from swarmproof.records.measurements.latency import LatencyLog
 from swarmproof.records.measurements.violations import LATE, ViolationLog
@@ -25,7 +26,6 @@ from swarmproof.records.run.progress import ProgressWriter, read_totals
 from swarmproof.records.run.resources import Sample, append_samples
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.storage.appending import Appender, stopped_in
-from swarmproof.records.storage.damage import open_salvaged
 
 
 @contextlib.contextmanager

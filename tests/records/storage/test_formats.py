@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
+from swarmproof.core.network.addresses import Host
 from swarmproof.judge import VALID, check_history, judge
 from swarmproof.judge.files import judge_file
-from swarmproof.protocols.host import Host
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.jsonl import read_jsonl
 from swarmproof.records.histories.ledgers import DECLARE, LEDGER, LedgerLog, Reading

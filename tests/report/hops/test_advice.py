@@ -12,6 +12,7 @@ from swarmproof.judge.verdict import INVALID, UNKNOWN, Verdict
 from swarmproof.records.hops import Row
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.resources import CpuDemand, Reading, Sample, append_samples
+from swarmproof.records.store_activity import DISK, LOCK, RUNNING, WAL, StoreActivity
 from swarmproof.report.hops.advice import advice_for
 from swarmproof.report.hops.instances import Uneven
 from swarmproof.report.hops.state import CpuLimit, CpuUse, active_queries, cpu_near_limit
@@ -20,7 +21,6 @@ from swarmproof.report.junit import render_junit
 from swarmproof.report.markdown import run_markdown
 from swarmproof.report.summary import summary_of
 from swarmproof.report.topics.waiting import waiting_of, waiting_text
-from swarmproof.targets.stores.activity import DISK, LOCK, RUNNING, WAL, StoreActivity
 from tests.report.hops.sketches import S, calls, hop, record_of
 from tests.report.hops.test_result_line import contents_of
 from tests.report.test_summary import killed

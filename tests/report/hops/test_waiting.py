@@ -5,9 +5,9 @@ from dataclasses import replace
 import pytest
 
 from swarmproof.records.hops import joined
+from swarmproof.records.store_activity import StoreActivity
 from swarmproof.report.hops.waiting import Obstacle, Question, find_waiting
 from swarmproof.report.topics.waiting import waiting_text
-from swarmproof.targets.stores.activity import StoreActivity
 from tests.report.hops.sketches import BEGIN_S, PERIOD, S, calls, hop, record_of
 
 HEALTHY = {"load>nginx": calls(20, 0.11), "nginx>app": calls(20, 0.11), "app>stock": calls(20, 0.1)}

@@ -5,9 +5,9 @@ from dataclasses import replace
 import pytest
 
 from swarmproof.records.hops import HopFigures
+from swarmproof.records.store_activity import StoreActivity
 from swarmproof.report.hops.waiting import Obstacle
 from swarmproof.report.topics.waiting import waiting_text
-from swarmproof.targets.stores.activity import StoreActivity
 from tests.report.hops.sketches import calls, hop, record_of
 from tests.report.hops.test_waiting import after_fault, over_limit
 

@@ -13,11 +13,11 @@ import pytest
 from swarmproof.commands.runs import report_runs
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.operations import CONDITION_FAILED, OperationLog
+from swarmproof.records.integrity.file_list import write_file_list
 from swarmproof.records.measurements.latency_recorder import FAILED, OK, UNKNOWN, LatencyLog, LatencyRecorder
 from swarmproof.records.run.faults import append_fault
 from swarmproof.records.run.leadership import Leader, append_leader
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
-from swarmproof.records.storage.file_list import write_file_list
 from swarmproof.report.contents import read_contents
 from swarmproof.report.elections import measuring
 from swarmproof.report.elections.periods import Until

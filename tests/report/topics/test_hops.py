@@ -8,6 +8,7 @@ from playwright.sync_api import expect
 
 from swarmproof.records.hops import HopFigures, HopLog, HopRecord, Layout, Row
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.store_activity import StoreActivity
 from swarmproof.report.contents import read_contents
 from swarmproof.report.pages import html
 from swarmproof.report.pages.hop_map import LiveHopMap, hop_section, map_parts
@@ -16,7 +17,6 @@ from swarmproof.report.text.closing import summary_lines
 from swarmproof.report.topics.hops import MAX_HOPS, MAX_POINTS, hop_map, hop_series, why_no_hops
 from swarmproof.report.topics.remarks import Remark
 from swarmproof.report.topics.waiting import load_period
-from swarmproof.targets.stores.activity import StoreActivity
 from tests.report.hops.sketches import PERIOD, S, calls, hop, record_of
 from tests.report.made import render_html
 from tests.support.browser import chromium, keep

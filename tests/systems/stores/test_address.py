@@ -6,7 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmproof.protocols.host import BadHost, Host
+from swarmproof.core.network.addresses import Host
+from swarmproof.protocols.host import BadHost
 from swarmproof.targets.stores.address import HIDDEN, Login, parse_store_host, without_password
 from swarmproof.targets.stores.schemes import store_class
 from swarmproof.targets.stores.tls import Tls

@@ -9,10 +9,10 @@ import pytest
 from psycopg import sql
 
 from swarmproof.protocols.kv import GET, KvRequest
+from swarmproof.records.store_activity import DISK, LOCK, RUNNING, WAL, StoreActivity
 from swarmproof.systems.postgres.target import PostgresTarget
 from swarmproof.targets.base import Context
 from swarmproof.targets.runtime.guard import Guard
-from swarmproof.targets.stores.activity import DISK, LOCK, RUNNING, WAL, StoreActivity
 from tests.support.components import require_postgres
 from tests.support.processes import wait_until
 

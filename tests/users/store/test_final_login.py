@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
+from swarmproof.core.network.addresses import Host
 from swarmproof.protocols.errors import LocalProtocolError
-from swarmproof.protocols.host import Host
 from swarmproof.records.histories.operations import OperationLog
 from swarmproof.records.histories.writers import Writer, Written
 from swarmproof.records.run_directory import RunDirectory

@@ -9,7 +9,7 @@ import pytest
 from locust import User, task
 from locust.env import Environment
 
-from swarmproof.protocols.host import Host
+from swarmproof.core.network.addresses import Host
 from swarmproof.records.histories.writers import Writer
 from swarmproof.records.run.existing_clusters import REMOVE, ExistingCluster, read_clusters, write_clusters
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory

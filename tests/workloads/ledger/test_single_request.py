@@ -5,8 +5,9 @@ import dataclasses
 import random
 
 from swarmproof.load.tracking.call_log import current_log
+from swarmproof.load.tracking.call_outcomes import CallKind, ScriptDecision
 from swarmproof.load.tracking.recorder import recorder
-from swarmproof.records.histories.call_outcomes import Decision, Delivery, Kind
+from swarmproof.records.histories.attempts import Delivery
 from swarmproof.records.histories.entry_values import values_of
 from swarmproof.records.histories.events import read_events
 from swarmproof.records.run_directory import RunDirectory
@@ -31,10 +32,10 @@ class Script(random.Random):
         call = log.begin_http(self.mostly("POST", "put", "GET"), url, body=body)
         if status := self.mostly(self.choice([200, 201, 202, 204, 207]), None, 303, 307, 409, 422, 500):
             log.end_http(call, status, "/orders")
-        call.kind = self.mostly(Kind.HTTP, Kind.EVENT)
+        call.kind = self.mostly(CallKind.HTTP, CallKind.EVENT)
         call.peer = self.mostly(("127.0.0.1", 80), ("::1", 81), None)
         call.delivery = self.mostly(call.delivery, Delivery.CUT)
-        call.decision = self.mostly(None, *Decision)
+        call.decision = self.mostly(None, *ScriptDecision)
         call.lacks_setup = self.random() < 0.05
 
     def block(self, writer, key, place):

@@ -7,7 +7,8 @@ from urllib.parse import SplitResult, unquote, urljoin, urlsplit, urlunsplit
 
 from requests.utils import requote_uri
 
-from swarmproof.protocols.host import format_address, name_problem
+from swarmproof.core.network.addresses import format_address
+from swarmproof.protocols.host import name_problem
 from swarmproof.users.http.failures import BadUrl
 
 DEFAULT_PORTS: Final = {"http": 80, "https": 443}

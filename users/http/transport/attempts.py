@@ -6,7 +6,8 @@ from swarmproof.client.connections.call import Call
 from swarmproof.client.connections.http2 import StreamRefused
 from swarmproof.client.recording.failures import ConnectFailed
 from swarmproof.load.tracking.call_log import SKIPPED, CallLog, log_for, request_key, skips
-from swarmproof.records.histories.call_outcomes import READING, CallOutcome, Delivery
+from swarmproof.load.tracking.call_outcomes import CallOutcome
+from swarmproof.records.histories.attempts import READING, Delivery
 from swarmproof.users.http.messages.reader import Answer
 from swarmproof.users.http.transport.connection import HttpConnection
 

@@ -24,8 +24,8 @@ from swarmproof.load.locust_adapter.http_clients.hidden_failures import (
     was_closed_while_idle,
 )
 from swarmproof.load.scheduling.timing.departures import MOST_TOGETHER, departures_of_this_thread
+from swarmproof.load.tracking.call_outcomes import peer_of
 from swarmproof.protocols.errors import RemoteProtocolError
-from swarmproof.records.histories.call_outcomes import peer_of
 from swarmproof.users.http.failures import Malformed
 from swarmproof.users.http.messages.reader import HttpCall, HttpReader
 from swarmproof.users.http.streams import Stream

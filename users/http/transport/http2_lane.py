@@ -14,8 +14,8 @@ from swarmproof.client.connections.strays import OnStray
 from swarmproof.client.connections.transport import Endpoint, TlsFilter
 from swarmproof.client.recording.failures import ConnectFailed, RequestFailure
 from swarmproof.load.locust_adapter.http_clients.hidden_failures import note_unfinished_body
+from swarmproof.load.tracking.call_outcomes import peer_of
 from swarmproof.load.tracking.recorder import recorder
-from swarmproof.records.histories.call_outcomes import peer_of
 from swarmproof.records.run.load_kinds import OTHER_PROTOCOL
 from swarmproof.users.http.messages.http2_messages import translate_request
 from swarmproof.users.http.messages.http2_response import ResponseReader

@@ -14,9 +14,9 @@ from swarmproof.judge.checks.delivery.deviations import MAX_MISSING_SHARE
 from swarmproof.judge.checks.delivery.empty_feeds import empty_feeds
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.verdict import UNKNOWN
+from swarmproof.records.derived.spikes import scheduled_spikes, unjudged_peaks
 from swarmproof.records.loads.demand import amount
 from swarmproof.records.loads.profile import TASKS, LoadGroup
-from swarmproof.records.loads.spikes import scheduled_spikes, unjudged_peaks
 from swarmproof.records.measurements.evidence.activity import REQUESTS_ISSUED
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.faults import DELIVERED, SPIKE_FACTOR, FaultRecord, read_faults_and_spikes

@@ -12,8 +12,8 @@ from swarmproof.judge.holding import holding_classes, succeeded_only_at_start
 from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyStore
 from swarmproof.records.measurements.load_account import ClassAccount, EndCause, IdleUser, UserEnd
 from swarmproof.records.measurements.roles import Role
+from swarmproof.records.measurements.task_times import TaskEnds
 from swarmproof.records.run.load_info import LoadInfo
-from swarmproof.records.service.task_times import TaskEnds
 
 
 @dataclass(frozen=True)

@@ -17,10 +17,10 @@ from swarmproof.judge.checks.delivery.account import WorkerLoad
 from swarmproof.judge.kinds import COUNTS_DIFFER, UNRECORDED_WORKER
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.latency.recorded_counts import counts_of_store
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.phases import TERMINATED
 from swarmproof.records.service.control_counts import ControlCounts, RecordedCounts
-from swarmproof.records.service.recorded_counts import counts_of_store
 
 
 class Gap(StrEnum):

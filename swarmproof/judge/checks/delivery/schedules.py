@@ -28,10 +28,10 @@ from swarmproof.judge.kinds import (
 from swarmproof.judge.kinds.table import kind_of
 from swarmproof.judge.outages.detection import RELAPSE_S
 from swarmproof.judge.verdict import grouped, lasting, plural
+from swarmproof.records.derived.shape_classes import absent_classes
 from swarmproof.records.loads.demand import arrivals_until, last_change_s, peak_rate
 from swarmproof.records.loads.outcome import Ending, GroupOutcome
 from swarmproof.records.loads.profile import LoadGroup
-from swarmproof.records.loads.shape_classes import absent_classes
 from swarmproof.records.loads.wording import awaited_names
 from swarmproof.records.measurements.histogram import merge
 from swarmproof.records.measurements.latency import SERVICE, Abandoned

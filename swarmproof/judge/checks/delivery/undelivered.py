@@ -21,10 +21,10 @@ from swarmproof.records.measurements.latency import FAILED, OK, RESPONSE, Latenc
 from swarmproof.records.measurements.latency_pages import histogram_of
 from swarmproof.records.measurements.load_account import ClassAccount
 from swarmproof.records.measurements.metric_store import HUNG_FACTOR
+from swarmproof.records.measurements.sender_pages import Source
+from swarmproof.records.measurements.task_times import TaskEnds, TaskScope, split_operation, whole_tasks
 from swarmproof.records.run.observations import Observation, split_tolerance, tolerate_options
 from swarmproof.records.run.run_info import RunInfo
-from swarmproof.records.service.sender_pages import Source
-from swarmproof.records.service.task_times import TaskEnds, TaskScope, split_operation, whole_tasks
 
 _USUAL_PERCENT: Final = 99
 #: The releases that recorded which tasks sent nothing, but not whether those had called `interrupt()`.

@@ -41,8 +41,8 @@ from swarmproof.judge.kinds import (
 from swarmproof.judge.verdict import VALID, Examined, grouped, plural
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.load_account import BETWEEN_TASKS, EndCause, UserEnd
+from swarmproof.records.measurements.task_times import TaskEnds
 from swarmproof.records.run.observations import Observation, tolerate_options
-from swarmproof.records.service.task_times import TaskEnds
 
 NAME: Final = "load"
 

@@ -36,11 +36,12 @@ from swarmproof.judge.outages.reconnects import is_overloaded
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK, UNKNOWN, LatencyStore
-from swarmproof.records.measurements.request_names import ADVICE, OTHER_NAMES, is_folded, without_ids
+from swarmproof.records.measurements.request_names import ADVICE, OTHER_NAMES, is_folded
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.measurements.violations import INFORMATIONAL
 from swarmproof.records.run.load_kinds import NARROW_IDS, REFUSED_CERTIFICATE, UNRETURNED_IDS
 from swarmproof.records.run.observations import Observation
+from swarmproof.records.service.routes import without_ids
 
 #: Among many URLs of an endpoint that fails now and then, some never succeed. A name is reported only if that
 #: explains its failures with less than this probability.

@@ -10,7 +10,8 @@ from collections.abc import Callable, Hashable, Iterable
 from functools import cache
 from typing import Final
 
-from swarmproof.records.measurements.request_names import ANY_ID, covers, name_parts, without_ids
+from swarmproof.records.measurements.request_names import covers, name_parts
+from swarmproof.records.service.routes import ANY_ID, without_ids
 
 #: A request name that failed less often is a rare task or a one-off URL.
 REPEATED: Final = 3

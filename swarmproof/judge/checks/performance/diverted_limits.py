@@ -36,11 +36,11 @@ from swarmproof.records.measurements.histogram import (
 )
 from swarmproof.records.measurements.latency import OK
 from swarmproof.records.measurements.metrics import BUILT_IN, GROUP
+from swarmproof.records.measurements.task_times import split_operation
 from swarmproof.records.run.observations import tolerate_options
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.service.diverted_samples import Block, Diversion
 from swarmproof.records.service.routes import NEW_PAGES, route_of, shown_page
-from swarmproof.records.service.task_times import split_operation
 
 Figure = Callable[[Samples], float | None]
 

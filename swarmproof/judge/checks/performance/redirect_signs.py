@@ -10,11 +10,11 @@ from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.measurements.histogram import HIGHEST_US
 from swarmproof.records.measurements.latency import OK, LatencyStore
 from swarmproof.records.measurements.load_account import ClassAccount
-from swarmproof.records.measurements.request_names import ANY_ID, covers
+from swarmproof.records.measurements.request_names import covers
 from swarmproof.records.run.observations import split_tolerance
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.service.diverted_samples import READING_METHODS, Diversion, RedirectKind
-from swarmproof.records.service.routes import NEW_PAGES, route_of
+from swarmproof.records.service.routes import ANY_ID, NEW_PAGES, route_of
 
 TOLERANCE: Final = "redirects"
 

@@ -17,7 +17,7 @@ from swarmproof.judge.limit_language import selectors
 from swarmproof.judge.limit_language.limits import AFTER, DURING, Limit, Result, stored_limits
 from swarmproof.judge.limit_language.phases import all_seconds, period_of, seconds_with_requests, stretches_for
 from swarmproof.judge.wording import plural
-from swarmproof.records.loads.planned_work import PlannedWork
+from swarmproof.records.derived.planned_work import PlannedWork
 from swarmproof.records.measurements.during import periods_of
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.faults import FaultRecord

@@ -33,7 +33,7 @@ from swarmproof.judge.outages.slowdowns.comparison import (
 from swarmproof.judge.outages.slowdowns.normal import Baseline, ResponseTimes, median_s
 from swarmproof.judge.outages.slowdowns.norms import RESPONSE_TIMES, RISING, SLOWDOWN_FACTOR, slow_above_s
 from swarmproof.judge.outages.subjects import Requests
-from swarmproof.records.loads.spikes import scheduled_spikes, unjudged_peaks
+from swarmproof.records.derived.spikes import scheduled_spikes, unjudged_peaks
 from swarmproof.records.measurements.histogram import merge
 from swarmproof.records.measurements.latency import SERVICE
 from swarmproof.records.run.faults import FaultRecord

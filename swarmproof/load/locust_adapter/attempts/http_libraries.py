@@ -19,7 +19,8 @@ from gevent import getcurrent
 
 from swarmproof.load.locust_adapter.patches import Function, around, wrap
 from swarmproof.load.tracking.call_log import OBSERVERS, CallLog, log_for
-from swarmproof.records.histories.call_outcomes import CallOutcome, Delivery, peer_of
+from swarmproof.load.tracking.call_outcomes import CallOutcome, peer_of
+from swarmproof.records.histories.attempts import Delivery
 
 #: Set on a response: its attempt. Set on a connection of http.client: the log and the attempt of its request.
 _ATTEMPT: Final = "_swarmproof_attempt"

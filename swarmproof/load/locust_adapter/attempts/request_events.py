@@ -5,13 +5,14 @@ from numbers import Real
 from time import monotonic_ns
 from typing import Any, Final
 
+from swarmproof.core.network.grpc_codes import is_standard_read
+from swarmproof.core.script_objects import attribute_of
 from swarmproof.core.units import NS_PER_MS
 from swarmproof.load.locust_adapter.frames import caught_by_locust
 from swarmproof.load.tracking.call_log import CallLog, current_log, log_for, split_url
+from swarmproof.load.tracking.call_outcomes import GRPC, CallKind, CallOutcome, ScriptDecision
 from swarmproof.load.tracking.recorder import Recorded
-from swarmproof.load.tracking.script_objects import attribute_of
-from swarmproof.protocols.grpc_codes import is_standard_read
-from swarmproof.records.histories.call_outcomes import GRPC, READING, Answer, CallOutcome, Decision, Delivery, Kind
+from swarmproof.records.histories.attempts import READING, Delivery, ServerAnswer
 
 #: A longer response time is not believed.
 _MAX_RESPONSE_MS: Final = 86_400_000
@@ -44,19 +45,19 @@ on_request.skips_recorded = True  # type: ignore[attr-defined]
 def _add(log: CallLog, method: str, name: str, sent_ns: int, status: object, *, has_failed: bool) -> CallOutcome:
     path, query = split_url(name)
     only_reads = method in READING or (method == GRPC and is_standard_read(path))
-    call = CallOutcome(Kind.EVENT, method, path, name, sent_ns, query, only_reads=only_reads, is_event=True)
+    call = CallOutcome(CallKind.EVENT, method, path, name, sent_ns, query, only_reads=only_reads, is_event=True)
     log.add_part(log.add(call), name)
     # `events.request.measure` reports a success when a `gevent.Timeout` or a kill passes through it.
     handled = sys.exception()
     is_interrupted = not isinstance(handled, Exception | None) and not caught_by_locust(handled)  # not in on_stop
     if isinstance(status, int) and 100 <= status <= 599:
-        call.kind = Kind.HTTP
+        call.kind = CallKind.HTTP
         log.end_http(call, status)
     elif has_failed or is_interrupted:
-        call.decision = Decision.FAILED
+        call.decision = ScriptDecision.FAILED
         log.end(call)
     else:
-        call.answer = Answer.REPLY
+        call.answer = ServerAnswer.REPLY
         log.end(call, Delivery.ANSWERED)
     return call
 
@@ -64,5 +65,5 @@ def _add(log: CallLog, method: str, name: str, sent_ns: int, status: object, *, 
 def note_report(call: CallOutcome, *, has_failed: bool) -> None:
     """Note the event of an attempt. Clients fail every 4xx by themselves, which is no decision of the script."""
     call.is_reported = True
-    if has_failed and call.answer is Answer.REPLY and call.decision is None:
-        call.decision = Decision.FAILED
+    if has_failed and call.answer is ServerAnswer.REPLY and call.decision is None:
+        call.decision = ScriptDecision.FAILED

@@ -23,9 +23,9 @@ from swarmproof.load.locust_adapter.connections.tls_sockets import (
 from swarmproof.load.locust_adapter.http_clients.unread_replies import wrap_socket_reads
 from swarmproof.load.locust_adapter.patches import Function, wrap
 from swarmproof.load.tracking.call_log import CallLog, current_log
+from swarmproof.load.tracking.internal_errors import internal_errors
 from swarmproof.load.tracking.recorder import recorder
-from swarmproof.records.histories.call_outcomes import READING
-from swarmproof.records.internal_errors import internal_errors
+from swarmproof.records.histories.attempts import READING
 
 #: Only so much of each send and receive is examined.
 _MAX_BYTES: Final = 1 << 16

@@ -16,10 +16,10 @@ from urllib3.util import parse_url
 from swarmproof.load.locust_adapter.fast_requests.connecting import connect
 from swarmproof.load.locust_adapter.fast_requests.preparing import header_lines
 from swarmproof.load.tracking.call_log import LISTENERS, CallLog, log_for
+from swarmproof.load.tracking.call_outcomes import CallOutcome, peer_of
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.http_parsing.chunks import ChunkedBody, Piece, only_chunk
 from swarmproof.protocols.http_parsing.heads import CHUNKED, Head, head_at
-from swarmproof.records.histories.call_outcomes import CallOutcome, peer_of
 
 #: Each read allocates this much. It is below the size from which malloc maps new pages.
 _READ_BYTES: Final = 65_536

@@ -9,8 +9,7 @@ from urllib.parse import parse_qsl, urljoin, urlsplit
 from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.core.redaction.urls import tokens_in_path
 from swarmproof.load.locust_adapter.http_clients.responses import sent_line
-from swarmproof.records.measurements.request_names import without_ids
-from swarmproof.records.service.routes import Destination, with_stand_ins
+from swarmproof.records.service.routes import Destination, with_stand_ins, without_ids
 
 #: A URL or absolute path whose path needs no resolving. urllib would add a third to the cost of a redirected request.
 _PLAIN: Final = re.compile(r"(?:https?://[\w.:-]+)?((?=/)(?:/[\w%~-][\w%~.-]*)*/?)(?:[?#]|\Z)", re.ASCII)

@@ -8,9 +8,9 @@ from typing import Any, Final
 from gevent import getcurrent
 
 from swarmproof.load.tracking.exception_state import exception_state
+from swarmproof.load.tracking.internal_errors import bookkeeping
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.load.tracking.user_life import count_late_failure, life_of, sender_of
-from swarmproof.records.internal_errors import bookkeeping
 from swarmproof.records.run.load_kinds import RESENT_REQUEST, UNFINISHED_BODY
 
 #: No server gives up on an idle connection sooner than this.

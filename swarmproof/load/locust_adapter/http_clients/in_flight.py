@@ -51,19 +51,19 @@ from swarmproof.load.locust_adapter.task_starts import lateness_ns, note_request
 from swarmproof.load.tracking.call_log import LISTENERS, OBSERVERS
 from swarmproof.load.tracking.exception_state import exception_state
 from swarmproof.load.tracking.greenlet_state import greenlet_state
+from swarmproof.load.tracking.internal_errors import bookkeeping, internal_errors
 from swarmproof.load.tracking.latest_reply import LATEST_REPLY
+from swarmproof.load.tracking.lineage import note_loss
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.load.tracking.redirect_steps import FOLLOWING, RedirectStep, count_step
 from swarmproof.load.tracking.stream_life import leave_all, never_began
 from swarmproof.load.tracking.task_failures import note_task_failure
 from swarmproof.load.tracking.user_life import count_foreign_request, life_of, sender_of
-from swarmproof.records.histories.call_outcomes import READING
-from swarmproof.records.internal_errors import bookkeeping, internal_errors
-from swarmproof.records.measurements.evidence import note_loss
+from swarmproof.records.histories.attempts import READING
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK
 from swarmproof.records.measurements.latency_recorder import BY_CLIENT
+from swarmproof.records.measurements.senders import NO_SENDER
 from swarmproof.records.service.control_counts import control_counts
-from swarmproof.records.service.senders import NO_SENDER
 
 #: A response time that the histograms would store as 0 means, like None, that the event was not timed.
 _LEAST_TIME_NS = 1_000

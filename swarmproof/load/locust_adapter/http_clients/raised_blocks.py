@@ -10,7 +10,7 @@ from gevent import Timeout, getcurrent
 
 from swarmproof.load.tracking.exception_state import exception_state
 from swarmproof.load.tracking.greenlet_state import greenlet_state
-from swarmproof.records.internal_errors import bookkeeping
+from swarmproof.load.tracking.internal_errors import bookkeeping
 
 
 @bookkeeping

@@ -16,10 +16,10 @@ from gevent import getcurrent
 
 from swarmproof.load.locust_adapter.http_clients.responses import light_response
 from swarmproof.load.tracking.greenlet_state import greenlet_state
+from swarmproof.load.tracking.internal_errors import internal_errors
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.examples.slowest import SLOWEST_PER_NAME
 from swarmproof.records.examples.stored import Example
-from swarmproof.records.internal_errors import internal_errors
 from swarmproof.records.measurements.roles import Role
 
 _EVERY_REQUEST: Final = -1

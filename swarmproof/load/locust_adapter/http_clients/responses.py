@@ -7,8 +7,8 @@ from typing import Any, Final
 from locust.contrib.fasthttp import FastResponse
 from requests import Response
 
+from swarmproof.core.script_objects import attribute_of
 from swarmproof.core.units import NS_PER_S
-from swarmproof.load.tracking.script_objects import attribute_of
 
 #: A response with a longer body is not kept in memory beyond its request.
 _MAX_KEPT_BYTES: Final = 64 * 1024

@@ -9,9 +9,10 @@ from swarmproof.load.locust_adapter.attempts.request_events import note_report
 from swarmproof.load.locust_adapter.http_clients.caught_responses import script_result
 from swarmproof.load.locust_adapter.patches import Function
 from swarmproof.load.tracking.call_log import CallLog, current_log, log_for
+from swarmproof.load.tracking.call_outcomes import CallOutcome, ScriptDecision
 from swarmproof.load.tracking.graphql import is_graphql
-from swarmproof.records.histories.call_outcomes import Answer, CallOutcome, Decision
-from swarmproof.records.internal_errors import internal_errors
+from swarmproof.load.tracking.internal_errors import internal_errors
+from swarmproof.records.histories.attempts import ServerAnswer
 
 #: Each takes the session, the arguments of `request` by name, and a function that sends it. It returns the response.
 #: They are called while anybody subscribes to attempts.
@@ -63,7 +64,7 @@ def note_response(log: CallLog, before: CallOutcome | None, response: Any, is_ca
     if is_caught:
         response.wire_attempts = calls = [last]
         for hop in log.calls[-2::-1] if len(log.calls) > 1 else ():
-            if hop is before or hop.answer is not Answer.REDIRECT:
+            if hop is before or hop.answer is not ServerAnswer.REDIRECT:
                 break
             calls.append(hop)
 
@@ -80,7 +81,11 @@ def note_decision(response: Any, *, has_raised: bool) -> CallOutcome:
         if result is not None or has_raised:
             for call in calls:
                 call.decision = (
-                    Decision.FAILED if result is None else Decision.ACCEPTED if result else Decision.REJECTED
+                    ScriptDecision.FAILED
+                    if result is None
+                    else ScriptDecision.ACCEPTED
+                    if result
+                    else ScriptDecision.REJECTED
                 )
         return calls[0]
     except Exception as error:

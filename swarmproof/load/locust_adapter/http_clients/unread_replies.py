@@ -14,8 +14,10 @@ from gevent.monkey import get_original
 
 from swarmproof.core.units import NS_PER_S, NS_PER_US
 from swarmproof.load.locust_adapter.patches import Function, add_method
+from swarmproof.load.tracking.internal_errors import bookkeeping
 from swarmproof.load.tracking.own_lateness import MIN_LATE_NS, own_lateness
-from swarmproof.load.tracking.receive_stamps import (
+from swarmproof.load.tracking.recorder import recorder
+from swarmproof.load.tracking.sockets.receive_stamps import (
     HAS_STAMPS,
     SO_TIMESTAMPNS,
     STAMP,
@@ -23,8 +25,6 @@ from swarmproof.load.tracking.receive_stamps import (
     STAMP_ROOM,
     have_stamps_made,
 )
-from swarmproof.load.tracking.recorder import recorder
-from swarmproof.records.internal_errors import bookkeeping
 
 #: A look at a socket takes two system calls. After so many in a second, only one request in `_SAMPLED` gets them.
 _LOOKS_PER_S: Final = 200

@@ -4,7 +4,7 @@ import sys
 from collections.abc import Callable
 from typing import Any, Final
 
-from swarmproof.records.internal_errors import bookkeeping
+from swarmproof.load.tracking.internal_errors import bookkeeping
 
 Listener = Callable[[str, tuple[Any, ...]], None]
 

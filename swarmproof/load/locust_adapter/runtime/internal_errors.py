@@ -1,10 +1,10 @@
-"""Guards for listeners and greenlets that must go on after an internal error (`records.internal_errors`)."""
+"""Guards for listeners and greenlets that must go on after an internal error (`load.tracking.internal_errors`)."""
 
 import functools
 from collections.abc import Callable
 
 from swarmproof.load.locust_adapter.listeners import ENDINGS
-from swarmproof.records.internal_errors import internal_errors
+from swarmproof.load.tracking.internal_errors import internal_errors
 
 internal_errors.endings = ENDINGS
 

@@ -10,7 +10,7 @@ from gevent import Greenlet, getcurrent
 
 from swarmproof.load.locust_adapter.patches import Function, around
 from swarmproof.load.tracking.greenlet_state import GreenletState, greenlet_state
-from swarmproof.records.internal_errors import internal_errors
+from swarmproof.load.tracking.internal_errors import internal_errors
 
 Job = Callable[[], Any]
 Submit = Callable[[Job], Future[Any]]

@@ -16,12 +16,12 @@ from locust.clients import HttpSession
 from locust.contrib.fasthttp import FastHttpSession
 from locust.user.users import PytestUser
 
+from swarmproof.core.script_objects import attribute_of
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.locust_adapter.runtime.jobs import inherit_state
 from swarmproof.load.locust_adapter.runtime.pauses import unwatch_pauses
 from swarmproof.load.locust_adapter.users import set_task_set
 from swarmproof.load.tracking.greenlet_state import greenlet_state
-from swarmproof.load.tracking.script_objects import attribute_of
 
 logger = logging.getLogger(__name__)
 

@@ -24,10 +24,10 @@ from swarmproof.load.locust_adapter.task_starts import (
 )
 from swarmproof.load.locust_adapter.users import STOPPING, enclosing_sets
 from swarmproof.load.tracking.exception_state import exception_state
+from swarmproof.load.tracking.internal_errors import bookkeeping
 from swarmproof.load.tracking.task_runs import WholeRun
 from swarmproof.load.tracking.user_life import Lane, UserLife, count_diverted_block
-from swarmproof.records.internal_errors import bookkeeping
-from swarmproof.records.service.task_times import TaskEnd, TaskScope
+from swarmproof.records.measurements.task_times import TaskEnd, TaskScope
 
 
 def is_cut_off(error: BaseException | None, user: User) -> bool:

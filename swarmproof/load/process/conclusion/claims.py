@@ -18,7 +18,7 @@ from swarmproof.load.options.own import own_option
 from swarmproof.load.options.profiles import profile_of
 from swarmproof.load.process.final_reading import declared_reads
 from swarmproof.load.setups.registry import SETUPS
-from swarmproof.records.loads.spikes import plans_spike
+from swarmproof.records.derived.spikes import plans_spike
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.request_names import MAX_NAMES
 

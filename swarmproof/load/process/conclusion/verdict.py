@@ -18,7 +18,7 @@ from swarmproof.load.options.own import is_planned, own_option
 from swarmproof.load.process.conclusion.claims import needs_verdict
 from swarmproof.load.process.conclusion.locust_exit import locust_exit
 from swarmproof.load.script.script_exit import exit_status
-from swarmproof.records.internal_errors import internal_errors
+from swarmproof.load.tracking.internal_errors import internal_errors
 from swarmproof.records.marks import live_marks
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.load_info import LoadInfo, process_exit_code

@@ -25,8 +25,8 @@ from swarmproof.load.time_slices import at_once
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.load.tracking.user_life import life_of
 from swarmproof.records.measurements.latency import Delta
+from swarmproof.records.measurements.latency.recorded_counts import add_delta
 from swarmproof.records.service.control_counts import ProcessCounts, RecordedCounts, control_counts
-from swarmproof.records.service.recorded_counts import add_delta
 
 if TYPE_CHECKING:
     from locust.env import Environment

@@ -40,9 +40,9 @@ from swarmproof.load.script.script_endings import note_iterations, watch_logged_
 from swarmproof.load.script.script_exceptions import watch_user_code
 from swarmproof.load.script.script_exit import script_exit
 from swarmproof.load.time_slices import at_once, in_turns
+from swarmproof.load.tracking.internal_errors import internal_errors
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.clock import read_clock
-from swarmproof.records.internal_errors import internal_errors
 from swarmproof.records.measurements.latency import Delta, LatencyLog
 from swarmproof.records.run_directory import RunDirectory
 

@@ -13,10 +13,10 @@ from swarmproof.load.process.conclusion.verdict import Verdicts
 from swarmproof.load.process.final_reading import FinalReadPhase, begin_final_reads
 from swarmproof.load.process.output.invocation import store_invocation
 from swarmproof.load.script.script_exit import exit_status, script_exit
+from swarmproof.records.integrity.file_list import RECORDS_JSON, write_file_list
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.step_progress import publishing
-from swarmproof.records.storage.file_list import RECORDS_JSON, write_file_list
 
 if TYPE_CHECKING:
     from locust.env import Environment

@@ -19,7 +19,8 @@ from swarmproof.load.locust_adapter.listeners import after_listeners, prepend_li
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.locust_adapter.users import STOPPING, WAITING, set_state, state_of
 from swarmproof.load.tracking.greenlet_state import greenlet_state
-from swarmproof.records.internal_errors import InternalError, internal_errors
+from swarmproof.load.tracking.internal_errors import internal_errors
+from swarmproof.records.run.internal_errors import InternalError
 from swarmproof.records.run.observations import append_observation
 from swarmproof.records.run_directory import RunDirectory
 

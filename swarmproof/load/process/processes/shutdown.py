@@ -19,7 +19,7 @@ from swarmproof.load.process.processes.run_records import RunRecords
 from swarmproof.load.script.background_errors import background_errors
 from swarmproof.load.script.pending_checks import PendingChecks
 from swarmproof.load.script.script_exit import script_exit
-from swarmproof.records.internal_errors import internal_errors
+from swarmproof.load.tracking.internal_errors import internal_errors
 from swarmproof.targets.runtime.ending import handling
 lazy from swarmproof.load.process.conclusion.summary import print_summary
 

@@ -15,6 +15,7 @@ from swarmproof.load.fleet.distributed.lost_workers import LostWorkers
 from swarmproof.load.fleet.distributed.receipts import RECEIPT
 from swarmproof.load.fleet.distributed.record_transfer import REPORT_KEY, RESEND, Receiver
 from swarmproof.load.fleet.distributed.worker_counts import WorkerCounts
+from swarmproof.load.tracking.internal_errors import internal_errors
 from swarmproof.records.clock import Reading
 from swarmproof.records.measurements.latency import Delta, LatencyStore
 from swarmproof.records.merging.merger import Merger
@@ -68,7 +69,7 @@ class WorkerReports:
         self.unreported.start()
 
     def receive_into(self, run: RunDirectory, clock: Reading) -> None:
-        self._receiver, self._merger = Receiver(run), Merger(run, clock, self._add)
+        self._receiver, self._merger = Receiver(run), Merger(run, clock, self._add, internal_errors.add)
         self._run, self._unsent = run, []
         self._losses.watch()
         if self._clocks:

@@ -13,8 +13,10 @@ from time import monotonic_ns, time_ns
 from typing import TYPE_CHECKING, Final
 
 from swarmproof.core.units import NS_PER_S, NS_PER_US
+from swarmproof.load.tracking.internal_errors import bookkeeping
 from swarmproof.load.tracking.own_lateness import MIN_LATE_NS, own_lateness
-from swarmproof.load.tracking.receive_stamps import (
+from swarmproof.load.tracking.recorder import recorder
+from swarmproof.load.tracking.sockets.receive_stamps import (
     HAS_STAMPS,
     SO_TIMESTAMPNS,
     STAMP,
@@ -22,8 +24,6 @@ from swarmproof.load.tracking.receive_stamps import (
     STAMP_ROOM,
     have_stamps_made,
 )
-from swarmproof.load.tracking.recorder import recorder
-from swarmproof.records.internal_errors import bookkeeping
 
 if TYPE_CHECKING:
     import _socket

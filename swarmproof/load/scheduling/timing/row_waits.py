@@ -17,8 +17,8 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.load.locust_adapter.runtime.pauses import pause_watcher
 from swarmproof.load.tracking.exception_state import exception_state
 from swarmproof.load.tracking.greenlet_state import greenlet_state
+from swarmproof.load.tracking.internal_errors import bookkeeping
 from swarmproof.load.tracking.recorder import recorder
-from swarmproof.records.internal_errors import bookkeeping
 from swarmproof.records.service.queue_use import queue_waiters
 
 if TYPE_CHECKING:  # its import wraps Locust's think time, which a script that has only feeds does not need

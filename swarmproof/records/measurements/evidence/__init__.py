@@ -40,8 +40,6 @@ from swarmproof.records.measurements.evidence.raised import (
     CallFailure,
     Place,
     Raised,
-    loss_of,
-    note_loss,
     raised_at,
 )
 from swarmproof.records.measurements.evidence.shortages import causes_of, shortage_in
@@ -78,8 +76,6 @@ __all__ = [
     "Place",
     "Raised",
     "causes_of",
-    "loss_of",
-    "note_loss",
     "raised_at",
     "shortage_in",
 ]

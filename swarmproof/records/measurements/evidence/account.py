@@ -29,9 +29,9 @@ from swarmproof.records.measurements.evidence.shortages import SHORTAGE_BY_ERRNO
 from swarmproof.records.measurements.generator_stalls import Lateness, Stalls
 from swarmproof.records.measurements.load_account import LoadAccount
 from swarmproof.records.measurements.roles import Role, is_connection_attempt, is_http, role_by_name
-from swarmproof.records.measurements.second_counts import add_counts
 from swarmproof.records.measurements.stream_waits import StreamWaits
 from swarmproof.records.run.observations import Observation
+from swarmproof.records.second_counts import add_counts
 from swarmproof.records.service.control_counts import CountsByProcess
 from swarmproof.records.service.diverted_samples import DivertedSamples
 from swarmproof.records.service.failure_places import FailurePlaces

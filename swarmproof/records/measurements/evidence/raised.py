@@ -9,23 +9,9 @@ from typing import Any, Final, NamedTuple
 
 from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
-from swarmproof.load.tracking.greenlet_state import greenlet_state
-from swarmproof.load.tracking.lineage import note_failure
 from swarmproof.records.measurements.evidence.limits import KINDS_KEPT, OTHERS, TEXT_KEPT
-from swarmproof.records.measurements.second_counts import add_counts
+from swarmproof.records.second_counts import add_counts
 from swarmproof.records.service.failure_places import TaskFailure
-
-
-def note_loss(greenlet: Any, at_ns: int | None) -> None:
-    """The last request of this greenlet's user has failed, which was written down at this time; None: it has not."""
-    greenlet_state(greenlet).lost_request_ns = at_ns
-    if at_ns is not None:
-        note_failure(greenlet, at_ns)
-
-
-def loss_of(greenlet: Any) -> int | None:
-    """What was noted last."""
-    return greenlet_state(greenlet).lost_request_ns
 
 
 class Place(NamedTuple):

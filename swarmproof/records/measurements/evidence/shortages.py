@@ -4,7 +4,7 @@ import errno
 from collections.abc import Iterator
 from typing import Final
 
-from swarmproof.load.tracking.script_objects import arguments_of, attribute_of
+from swarmproof.core.script_objects import arguments_of, attribute_of
 
 #: Errors by which a machine says that it has no more of something: the load generator's trouble, not the server's.
 SHORTAGE_BY_ERRNO: Final = {

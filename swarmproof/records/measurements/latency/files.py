@@ -7,12 +7,12 @@ from pathlib import Path
 import msgpack
 
 from swarmproof.records.clock import Reading
+from swarmproof.records.measurements.latency.merged_file import MergedLatency
 from swarmproof.records.measurements.latency_recorder import (
     INVALID_DELTA,
     Delta,
     recorded_in,
 )
-from swarmproof.records.merging.merged_file import MergedLatency
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError

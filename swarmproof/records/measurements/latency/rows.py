@@ -10,8 +10,8 @@ from swarmproof.records.measurements.latency_recorder import (
     UNKNOWN,
 )
 from swarmproof.records.measurements.roles import Role
-from swarmproof.records.service.sender_pages import SenderPages, Source, SourceSums
-from swarmproof.records.service.senders import NO_SENDER
+from swarmproof.records.measurements.sender_pages import SenderPages, Source, SourceSums
+from swarmproof.records.measurements.senders import NO_SENDER
 
 #: Part of "all", but no row: the requests that were due, and still waited for a connection when their users stopped.
 UNSENT = ""

@@ -25,11 +25,11 @@ from swarmproof.records.measurements.request_names import (
     RequestNames,
     is_folded,
 )
+from swarmproof.records.measurements.sender_pages import Source
+from swarmproof.records.measurements.senders import NO_SENDER, Entries, by_sender
+from swarmproof.records.measurements.task_times import TaskRow, TaskTimes, task_rows
 from swarmproof.records.run.span import Span
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.records.service.sender_pages import Source
-from swarmproof.records.service.senders import NO_SENDER, Entries, by_sender
-from swarmproof.records.service.task_times import TaskRow, TaskTimes, task_rows
 
 #: The entries of a delta that a store and its measured period keep in the same objects.
 _SHARED_WITH_MEASURED = ("evidence", "listeners", "of_listeners", "tasks")

@@ -10,8 +10,8 @@ from swarmproof.core.exit_codes import EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOW
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.schedule import FaultSpec
 from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.latency.loader import LatencyLoader
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
-from swarmproof.records.storage.latency_loader import LatencyLoader
 from swarmproof.report.contents import read_contents
 from swarmproof.report.topics.waiting import waiting_of
 from swarmproof.supervisor.plan.errors import PlanError

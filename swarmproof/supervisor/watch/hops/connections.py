@@ -8,6 +8,7 @@ calls at a time, which shows in counters that do not advance in step.
 from dataclasses import dataclass
 from typing import Final
 
+from swarmproof.records.hops import HANDSHAKE_SEGMENTS
 from swarmproof.targets.runtime.sockets.socket_tables import ESTABLISHED, InetSocket
 
 #: Linux delays the acknowledgement of data by at least 40 ms, unless an answer carries it.
@@ -16,8 +17,6 @@ _DELAYED_ACK_MS: Final = 25
 _LATEST_ACK_MS: Final = 500
 #: A message follows another at once within the longest tick of the kernel's clock.
 _AT_ONCE_MS: Final = 10
-#: A TLS handshake with its closing message takes at most so many segments of the caller.
-HANDSHAKE_SEGMENTS: Final = 3
 #: Headers and body are often written separately.
 _SEGMENTS_IN_A_MESSAGE: Final = (1, 2)
 

@@ -5,9 +5,9 @@ from collections.abc import Mapping
 from typing import Final, NamedTuple
 
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
-from swarmproof.records.hops import Hop, HopFigures, Instances, Row
+from swarmproof.records.hops import HANDSHAKE_SEGMENTS, Hop, HopFigures, Instances, Row
 from swarmproof.records.run.traffic import LOAD
-from swarmproof.supervisor.watch.hops.connections import HANDSHAKE_SEGMENTS, Connection, awaits_reply, is_in_step
+from swarmproof.supervisor.watch.hops.connections import Connection, awaits_reply, is_in_step
 from swarmproof.targets.runtime.sockets.socket_tables import ESTABLISHED, SYN_SENT, InetSocket, as_client
 
 #: A run with more is no longer a map.

@@ -6,8 +6,8 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Final
 
+from swarmproof.records.store_activity import StoreActivity
 from swarmproof.targets.base import Target
-from swarmproof.targets.stores.activity import StoreActivity
 
 _INTERVAL_S: Final = 1.0
 

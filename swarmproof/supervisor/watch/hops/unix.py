@@ -12,10 +12,10 @@ from typing import NamedTuple
 
 from swarmproof.core.units import NS_PER_MS
 from swarmproof.records.hops import HopFigures
+from swarmproof.records.store_activity import StoreActivity
 from swarmproof.supervisor.watch.hops.counting import Route
 from swarmproof.supervisor.watch.hops.programs import ACTIVE, Program, Session, program_of
 from swarmproof.targets.runtime.sockets.socket_tables import LISTEN, UnixSocket
-from swarmproof.targets.stores.activity import StoreActivity
 
 #: By inode, the name and pid of the process that holds a socket.
 Owners = Mapping[int, tuple[str, int] | None]

@@ -9,9 +9,10 @@ from contextlib import contextmanager, suppress
 from typing import Final
 
 from swarmproof.records.hops import Hop, HopLog, Instances, Layout, Row
-from swarmproof.records.internal_errors import line_of
+from swarmproof.records.run.internal_errors import line_of
 from swarmproof.records.run.traffic import LOAD, UNIDENTIFIED, UNIX, Listener, host_and_port, is_loopback_host
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.store_activity import StoreActivity
 from swarmproof.supervisor.watch.hops.connections import Connection
 from swarmproof.supervisor.watch.hops.counting import HopCounter, Route
 from swarmproof.supervisor.watch.hops.stores import StorePoller
@@ -19,7 +20,6 @@ from swarmproof.supervisor.watch.hops.unix import Owners, UnixConnections
 from swarmproof.targets.base import Target
 from swarmproof.targets.network.links import CLIENTS, LinkPlan
 from swarmproof.targets.runtime.sockets.socket_tables import ESTABLISHED, SYN_SENT, InetSocket, UnixSocket
-from swarmproof.targets.stores.activity import StoreActivity
 
 logger = logging.getLogger(__name__)
 

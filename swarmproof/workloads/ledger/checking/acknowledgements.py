@@ -8,9 +8,9 @@ from typing import Final
 import numpy as np
 
 from swarmproof.core.message import SEE_REQUESTS, Message
+from swarmproof.core.network.grpc_codes import Code
 from swarmproof.judge.run_events import Bools
 from swarmproof.judge.verdict import grouped, plural
-from swarmproof.protocols.grpc_codes import Code
 from swarmproof.records.histories import ledgers as records
 from swarmproof.records.histories.block_traces import GRPC_OK, BlockTrace
 from swarmproof.records.histories.ledgers import trace_of

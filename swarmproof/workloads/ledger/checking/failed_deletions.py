@@ -7,11 +7,11 @@ from typing import Final
 import numpy as np
 
 from swarmproof.core.message import Message
+from swarmproof.core.network.grpc_codes import Code
 from swarmproof.judge.checker import Asked
 from swarmproof.judge.foreign.events import LARGEST
-from swarmproof.protocols.grpc_codes import Code
+from swarmproof.records.histories.attempts import Delivery
 from swarmproof.records.histories.block_traces import GRPC_OK, NOT_FOUND, BlockTrace, Ending, StoredAttempt
-from swarmproof.records.histories.call_outcomes import Delivery
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, WRITE
 from swarmproof.workloads.ledger.checking.audit import Audit
 from swarmproof.workloads.ledger.checking.discrepancies import Cause, Uncertainty

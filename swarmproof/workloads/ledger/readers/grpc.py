@@ -2,9 +2,9 @@
 
 from typing import TYPE_CHECKING, Final
 
+from swarmproof.core.network.grpc_codes import Code
 from swarmproof.load.options import OptionMistake
 from swarmproof.protocols.errors import LocalProtocolError
-from swarmproof.protocols.grpc_codes import Code
 from swarmproof.protocols.host import parse_host
 from swarmproof.users.grpc.accounts import Accounts
 from swarmproof.users.grpc.attempts import only_reads

@@ -14,10 +14,10 @@ import gevent
 import requests
 
 from swarmproof.client.recording.failures import RequestFailure
+from swarmproof.core.script_objects import attribute_of
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.rehearsal.hooks import note_exception, note_response, noting_login
 from swarmproof.load.script.observers import is_spared, observing
-from swarmproof.load.tracking.script_objects import attribute_of
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.workloads.ledger.readers.read_client import (
     CONNECT_S,

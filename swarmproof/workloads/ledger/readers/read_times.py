@@ -10,7 +10,7 @@ from gevent import getcurrent
 from locust import events
 
 from swarmproof.load.tracking.call_log import OBSERVERS
-from swarmproof.records.histories.call_outcomes import READING
+from swarmproof.records.histories.attempts import READING
 
 _MAX_REMEMBERED: Final = 100
 #: Some clients round their response times.

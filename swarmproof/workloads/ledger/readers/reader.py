@@ -15,8 +15,8 @@ import gevent
 
 from swarmproof.core.message import SEE_READS
 from swarmproof.core.redaction import redact
+from swarmproof.core.script_objects import attribute_of
 from swarmproof.load.fleet.distributed.worker_files import WORKER_FILES
-from swarmproof.load.tracking.script_objects import attribute_of
 from swarmproof.records.histories.entry_values import Values, selected
 from swarmproof.records.histories.ledgers import as_text
 from swarmproof.records.histories.operations import FAIL

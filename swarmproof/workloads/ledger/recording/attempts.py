@@ -9,16 +9,9 @@ from urllib.parse import unquote
 
 from swarmproof.core.redaction.known import redact_path
 from swarmproof.core.redaction.urls import without_tokens
+from swarmproof.load.tracking.call_outcomes import GRPC, REPEATING, CallKind, CallOutcome, ScriptDecision
+from swarmproof.records.histories.attempts import Delivery, ServerAnswer
 from swarmproof.records.histories.block_traces import GRPC_OK, MAX_PATH_LENGTH, StoredAttempt
-from swarmproof.records.histories.call_outcomes import (
-    GRPC,
-    REPEATING,
-    Answer,
-    CallOutcome,
-    Decision,
-    Delivery,
-    Kind,
-)
 from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.workloads.ledger.acknowledgement import is_acknowledgement
 
@@ -56,14 +49,14 @@ class BlockAttempt:
     def status(self) -> int | None:
         """The status of HTTP, or `GRPC_OK` plus that of gRPC."""
         call = self.call
-        if call.code is None or call.kind is Kind.MESSAGE:
+        if call.code is None or call.kind is CallKind.MESSAGE:
             return None
-        return int(call.code) + (GRPC_OK if call.kind is Kind.GRPC else 0)
+        return int(call.code) + (GRPC_OK if call.kind is CallKind.GRPC else 0)
 
     @property
     def code(self) -> str | None:
         """The code of a TCP or WebSocket server's error."""
-        return str(self.call.code) if self.call.kind is Kind.MESSAGE and self.call.code is not None else None
+        return str(self.call.code) if self.call.kind is CallKind.MESSAGE and self.call.code is not None else None
 
     @property
     def unsent(self) -> bool:
@@ -71,7 +64,7 @@ class BlockAttempt:
 
     @property
     def is_unobserved(self) -> bool:
-        return self.call.kind is Kind.UNSEEN
+        return self.call.kind is CallKind.UNSEEN
 
     @property
     def failed(self) -> bool:
@@ -79,9 +72,9 @@ class BlockAttempt:
         call = self.call
         if call.decision is not None and call.has_failed_check:
             return True
-        if call.answer is Answer.REPLY:  # a streaming server sends its status before the work, but 201 means done
+        if call.answer is ServerAnswer.REPLY:  # a streaming server sends its status before the work, but 201 means done
             return call.code != 201 and call.is_cut
-        return call.kind is Kind.MESSAGE or self.is_2xx
+        return call.kind is CallKind.MESSAGE or self.is_2xx
 
     @property
     def writes(self) -> bool:
@@ -98,11 +91,11 @@ class BlockAttempt:
     @property
     def has_result(self) -> bool:
         """Whether the server reported success, whatever the script made of it."""
-        return self.call.answer is Answer.REPLY and self.call.kind is not Kind.EVENT
+        return self.call.answer is ServerAnswer.REPLY and self.call.kind is not CallKind.EVENT
 
     @property
     def is_redirect(self) -> bool:
-        return self.call.answer is Answer.REDIRECT
+        return self.call.answer is ServerAnswer.REDIRECT
 
     def stored(self, destinations: Collection[str] = ()) -> StoredAttempt:
         """Return the part that is recorded, without secrets. `destinations` are the paths of its block's redirects."""
@@ -114,7 +107,7 @@ class BlockAttempt:
         location = call.destination if self.is_redirect and status not in REPEATING else ""
         location = call.path if self.is_diverted else location
         delivery = call.delivery
-        if call.kind is Kind.EVENT and delivery is Delivery.UNANSWERED:
+        if call.kind is CallKind.EVENT and delivery is Delivery.UNANSWERED:
             delivery = Delivery.UNSEEN  # a failed event does not say whether the server answered
         return StoredAttempt(
             self.method,
@@ -124,7 +117,7 @@ class BlockAttempt:
             call.answer if status is None else None,
             code and storable(code),
             self.failed,
-            call.decision is Decision.REJECTED,
+            call.decision is ScriptDecision.REJECTED,
             location and storable(without_tokens(re.split(r"[;,\s]", location)[0])),
             tuple(hops),
             bool(location) and set() < _words(_last_segment(location)) <= _words(call.request.decode(errors="replace")),
@@ -156,7 +149,7 @@ class Statuses(NamedTuple):
             return True
         if attempt.failed or (self.refused and attempt.status in self.refused):
             return False
-        if attempt.call.answer is Answer.REPLY and is_acknowledgement(
+        if attempt.call.answer is ServerAnswer.REPLY and is_acknowledgement(
             attempt.call.code, trusts_202=self.is_asynchronous
         ):
             return True
@@ -167,9 +160,9 @@ class Statuses(NamedTuple):
 
     def is_refusal(self, attempt: BlockAttempt) -> bool:
         """Whether the server's answer means that it has done nothing."""
-        if attempt.call.kind is not Kind.MESSAGE or attempt.code in self.acknowledged_codes:
+        if attempt.call.kind is not CallKind.MESSAGE or attempt.code in self.acknowledged_codes:
             return attempt.status in self.refused
-        return attempt.call.answer is Answer.REFUSAL or attempt.code in self.refused_codes
+        return attempt.call.answer is ServerAnswer.REFUSAL or attempt.code in self.refused_codes
 
 
 def join_hops(attempts: list[BlockAttempt], *, has_id: bool = False) -> list[BlockAttempt]:

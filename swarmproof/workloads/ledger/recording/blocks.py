@@ -12,7 +12,8 @@ from gevent import Greenlet, GreenletExit, getcurrent
 
 from swarmproof.load.locust_adapter.runtime.jobs import Job, Submit, intercept_jobs
 from swarmproof.load.tracking.call_log import LISTENERS, OBSERVERS, WATCHED, CallLog, Moment
-from swarmproof.records.histories.call_outcomes import CallOutcome, Delivery, Kind
+from swarmproof.load.tracking.call_outcomes import CallKind, CallOutcome
+from swarmproof.records.histories.attempts import Delivery
 from swarmproof.workloads.ledger.recording.attempts import BlockAttempt
 
 #: A shorter ref could occur in an unrelated request by chance.
@@ -22,7 +23,7 @@ _BEGUN: Final = Moment.BEGUN
 
 
 def _unseen(client: str) -> CallOutcome:
-    return CallOutcome(Kind.UNSEEN, "", client, delivery=Delivery.UNSEEN)
+    return CallOutcome(CallKind.UNSEEN, "", client, delivery=Delivery.UNSEEN)
 
 
 def _forms_of(ref: str) -> Collection[bytes]:
@@ -72,7 +73,7 @@ class Scope(CallLog):
         self.by_call[call][0].refs.update(block.ref for block in self.blocks if is_related)
 
     def drop_unobserved(self) -> None:
-        while self.last and self.last.kind is Kind.UNSEEN:
+        while self.last and self.last.kind is CallKind.UNSEEN:
             attempt, blocks = self.by_call.pop(self.calls.pop())
             self.last = self.calls[-1] if self.calls else None
             for block in blocks:
@@ -126,7 +127,7 @@ class Block:
     def look_for_ref(self, call: CallOutcome, part: bytes | bytearray) -> None:
         """Notice a write that was handed to a greenlet, thread or older stream which does not work for this block."""
         if any(form in part for form in self.forms):
-            is_write = call.kind in (Kind.HTTP, Kind.GRPC) and not call.only_reads  # other calls may be reads
+            is_write = call.kind in (CallKind.HTTP, CallKind.GRPC) and not call.only_reads  # other calls may be reads
             if is_write and all(attempt.call is not call for attempt in self.attempts):
                 self.note_stray()
 

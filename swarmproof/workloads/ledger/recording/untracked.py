@@ -23,10 +23,11 @@ from swarmproof.load.locust_adapter.attempts.subscription import subscribe
 from swarmproof.load.script.observers import is_observing
 from swarmproof.load.setups.registry import SETUPS
 from swarmproof.load.tracking.call_log import MAX_SKIPPED, SKIPPED, Moment, request_key
+from swarmproof.load.tracking.call_outcomes import CallKind, CallOutcome
 from swarmproof.load.tracking.greenlet_state import greenlet_state
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.clock import read_clock, shift_ns
-from swarmproof.records.histories.call_outcomes import Answer, CallOutcome, Delivery, Kind
+from swarmproof.records.histories.attempts import Delivery, ServerAnswer
 from swarmproof.records.histories.ledgers import OutsideRequests
 from swarmproof.workloads.ledger.request_paths import shape_of
 
@@ -88,7 +89,7 @@ def _digest(text: str) -> int:
 
 
 def _kind_of(call: CallOutcome) -> _Kind:
-    has_path = call.kind in (Kind.HTTP, Kind.EVENT)
+    has_path = call.kind in (CallKind.HTTP, CallKind.EVENT)
     path = shape_of(call.path) if has_path else call.path
     key = request_key(call.request_type, call.name or call.path)
     return _Kind(key, call.request_type, path, not (has_path and "/" in path), call.is_event)
@@ -103,7 +104,7 @@ def _examined(call: CallOutcome, kind: _Kind, earlier_refs: Sequence[str]) -> _R
         if word.replace("_", "").replace("-", "").isalpha():
             place = digest >> 56
     target = _digest(call.path if kind.path != call.path or _REF.search(text) else text)
-    has_succeeded = False if call.answer is Answer.ERROR or call.has_failed_check else bool(call.answer) or None
+    has_succeeded = False if call.answer is ServerAnswer.ERROR or call.has_failed_check else bool(call.answer) or None
     ended_ns = call.ended_ns or time.monotonic_ns()
     return _Request(call.sent_ns, ended_ns, has_succeeded, target, (*words, (0, place)), earlier_refs)
 
@@ -149,7 +150,7 @@ class Untracked:
             yield
         finally:
             self._reading.pop(getcurrent(), None)
-            kinds = ((call, _kind_of(call)) for call in calls if call.request or call.kind is Kind.MESSAGE)
+            kinds = ((call, _kind_of(call)) for call in calls if call.request or call.kind is CallKind.MESSAGE)
             self._of_readers |= Counter(_examined(call, kind, ()).identity(kind) for call, kind in kinds)
 
     def on_attempt(self, call: CallOutcome) -> None:
@@ -173,7 +174,7 @@ class Untracked:
             self._add(*self._pending.popleft())
 
     def _add(self, call: CallOutcome, kind: _Kind, earlier_refs: Sequence[str]) -> None:
-        is_refused = call.code in _NOT_APPLIED if call.kind is Kind.HTTP else call.answer is Answer.REFUSAL
+        is_refused = call.code in _NOT_APPLIED if call.kind is CallKind.HTTP else call.answer is ServerAnswer.REFUSAL
         if is_refused or call.delivery is Delivery.NOT_SENT or not call.writes:
             return
         self._seen[kind] += 1

@@ -16,11 +16,12 @@ from swarmproof.load.locust_adapter.attempts.subscription import observe_importe
 from swarmproof.load.script.listener_errors import listener_errors
 from swarmproof.load.setups.registry import SETUPS
 from swarmproof.load.startup.script_output import warn_on_console
+from swarmproof.load.tracking.call_outcomes import GRPC, CallKind, CallOutcome, ScriptDecision
 from swarmproof.load.tracking.graphql import is_graphql
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.histories import ledgers as records
+from swarmproof.records.histories.attempts import Delivery, ServerAnswer
 from swarmproof.records.histories.block_traces import MAX_ATTEMPTS, BlockTrace, Ending, pack_reply
-from swarmproof.records.histories.call_outcomes import GRPC, Answer, CallOutcome, Decision, Delivery, Kind
 from swarmproof.records.histories.entry_values import Values
 from swarmproof.records.histories.ledgers import LedgerLog, as_text
 from swarmproof.records.histories.operations import FAIL, INFO, OK
@@ -283,8 +284,8 @@ class Write:
         attempt = block.attempts[0]
         call = attempt.call
         return (
-            call.kind is Kind.HTTP
-            and call.answer is Answer.REPLY
+            call.kind is CallKind.HTTP
+            and call.answer is ServerAnswer.REPLY
             and call.delivery is Delivery.ANSWERED
             and call.code in {200, 201, 204}
             and call.code not in self._statuses.refused
@@ -396,7 +397,9 @@ class Write:
         for one in () if writing else block.attempts:
             if one.method == GRPC and self._ref in one.refs and one.is_2xx:  # it may only be named like a read
                 return [
-                    BlockAttempt(CallOutcome(Kind.GRPC, "", one.path, delivery=Delivery.UNSEEN), one.depth, {self._ref})
+                    BlockAttempt(
+                        CallOutcome(CallKind.GRPC, "", one.path, delivery=Delivery.UNSEEN), one.depth, {self._ref}
+                    )
                 ]
         own = [one for one in writing if one.depth <= block.depth]
         if len(own) < len(writing) and self._identifies(own) and outcome(own, self._statuses) == OK:
@@ -418,7 +421,7 @@ class Write:
             return records.CONTRADICTED if is_partial else records.REFUSED_LAST
         if is_partial or is_stopped:
             return records.PARTIAL if is_partial else records.STOPPED
-        rejected = [attempt for attempt in writing if attempt.call.decision is Decision.REJECTED]
+        rejected = [attempt for attempt in writing if attempt.call.decision is ScriptDecision.REJECTED]
         if any(attempt.status == 200 and not attempt.call.previous_hop for attempt in rejected):
             return records.DECLINED
         # Unlike a 200, these statuses cannot wrap an error.
@@ -441,7 +444,7 @@ class Write:
         observed = [one for one in writing if not one.is_unobserved]
         if self._identifies(observed):
             return 2
-        return int(any(one.call.kind in (Kind.HTTP, Kind.GRPC) or not one.failed for one in observed))
+        return int(any(one.call.kind in (CallKind.HTTP, CallKind.GRPC) or not one.failed for one in observed))
 
     def _outcome(self, block: Block, writing: list[BlockAttempt], raised: _Raised) -> str:
         self.usual.evidence = max(self.usual.evidence, self._evidence(writing))

@@ -11,9 +11,9 @@ from gevent import getcurrent
 from swarmproof.load.locust_adapter.attempts.subscription import subscribe
 from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS
 from swarmproof.load.tracking.call_log import Moment
+from swarmproof.load.tracking.call_outcomes import CallKind, CallOutcome
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.histories import resource_notes as notes
-from swarmproof.records.histories.call_outcomes import CallOutcome, Kind
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.workloads.resources.clients import COVERED, WRITING, Call, covered, encoded
@@ -92,7 +92,7 @@ def _on_call(session: Any, arguments: dict[str, Any], send: Callable[[], Any]) -
 
 
 def _on_attempt(attempt: CallOutcome) -> None:
-    is_writing = attempt.kind is Kind.HTTP and attempt.request_type in WRITING
+    is_writing = attempt.kind is CallKind.HTTP and attempt.request_type in WRITING
     if is_writing and getcurrent() not in COVERED and recorder.events is not None:
         _traffic(recorder.events).on_other_client(attempt.request_type, attempt.path)
 

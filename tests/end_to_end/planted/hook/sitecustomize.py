@@ -18,11 +18,17 @@ PACKAGES = (
     "swarmproof.load.process.measuring.",
     "swarmproof.load.process.output.",
     "swarmproof.client.recording.",
+    "swarmproof.core.script_objects",
+    "swarmproof.records.measurements.latency.recorded_counts",
+    "swarmproof.records.measurements.sender",
+    "swarmproof.records.measurements.task_times",
     "swarmproof.records.service.",
     "swarmproof.load.tracking.",
 )
 #: These record nothing. They evaluate the script's values, so their exceptions are the script's, and fail its request.
 FOR_THE_SCRIPT = {f"swarmproof.client.recording.{name}" for name in ("check_answers", "expectations", "failures")}
+#: The guards themselves, and the record of an attempt, which the script's ledger blocks read.
+NOT_OBSERVING = {"swarmproof.load.tracking.internal_errors", "swarmproof.load.tracking.call_outcomes"}
 #: This one calls the script's task, so no guard may enclose it.
 AROUND_THE_SCRIPT = "execute_task"
 #: These record nothing either. The script's early import calls them, and may fail: Locust then repeats that check.
@@ -63,7 +69,7 @@ class Finder:
     @staticmethod
     def find_spec(name, path=None, _target=None):
         is_wanted = name == PLANTED.partition(":")[0] if PLANTED else name.startswith(PACKAGES)
-        if is_wanted and name not in FOR_THE_SCRIPT and (spec := PathFinder.find_spec(name, path)):
+        if is_wanted and name not in FOR_THE_SCRIPT | NOT_OBSERVING and (spec := PathFinder.find_spec(name, path)):
             spec.loader = Loader(name, spec.origin)
             return spec
         return None

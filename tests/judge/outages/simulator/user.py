@@ -8,9 +8,9 @@ from swarmproof.records.measurements.evidence import USERS_ASLEEP, USERS_ENDED, 
 from swarmproof.records.measurements.histogram import NO_TIMES
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK
 from swarmproof.records.measurements.roles import Role
+from swarmproof.records.measurements.task_times import TaskEnd, TaskEnds
 from swarmproof.records.service.interruptions import InterruptionEnd
 from swarmproof.records.service.routes import route_of
-from swarmproof.records.service.task_times import TaskEnd, TaskEnds
 
 if TYPE_CHECKING:
     from tests.judge.outages.simulator.world import World

@@ -7,7 +7,7 @@ from swarmproof.judge.files import judge_file
 from swarmproof.judge.rechecking.amended import recheck
 from swarmproof.records.histories.operations import Operation
 from swarmproof.records.marks import add_later
-from swarmproof.records.storage.latency_loader import LatencyLoader
+from swarmproof.records.measurements.latency.loader import LatencyLoader
 from swarmproof.report.contents import read_contents
 from swarmproof.report.outcome import export
 from tests.judge.synthetic import write_run

@@ -5,8 +5,8 @@ import pytest
 from swarmproof.judge.checks.availability.outages import of_impacts
 from swarmproof.judge.checks.availability.slowdowns import slowdown_findings
 from swarmproof.judge.outages.decision.rule import State
+from swarmproof.records.derived.spikes import plans_spike
 from swarmproof.records.loads.resolution import DeclaredClass, LoadOptions, resolve
-from swarmproof.records.loads.spikes import plans_spike
 from tests.judge.outages.simulator.play import play
 from tests.judge.outages.simulator.scenario import READ, WRITE, Effect, Fault, Harm, Load, Scenario, Server
 from tests.judge.outages.spikes.test_scheduled import QUEUE, SPIKE, run_of

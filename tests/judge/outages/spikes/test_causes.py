@@ -6,7 +6,7 @@ from swarmproof.judge.checks.availability import faults
 from swarmproof.judge.checks.availability.spikes import with_unjudged_peaks
 from swarmproof.judge.outages.recovery import RecoveryTime
 from swarmproof.judge.outages.recovery import SlowdownDoubt as Doubt
-from swarmproof.records.loads.spikes import unjudged_peaks
+from swarmproof.records.derived.spikes import unjudged_peaks
 from swarmproof.records.measurements.evidence.activity import REQUESTS_ISSUED
 from swarmproof.records.run.faults import DELIVERED, SPIKE_FACTOR, append_fault
 from swarmproof.records.run_directory import RunDirectory

@@ -5,7 +5,7 @@ import pytest
 from swarmproof.judge.outages.silence import Demand
 from swarmproof.records.measurements.evidence import CONNECTS, USERS_ASLEEP, USERS_ENDED, USERS_QUIET, USERS_STARTED
 from swarmproof.records.measurements.histogram import NO_TIMES
-from swarmproof.records.service.task_times import TaskEnds
+from swarmproof.records.measurements.task_times import TaskEnds
 from tests.judge.outages.simulator.user import CLASS, DIAL, TICK, User
 from tests.judge.outages.timelines.records import (
     CALL,

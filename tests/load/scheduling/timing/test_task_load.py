@@ -14,7 +14,7 @@ import pytest
 
 from swarmproof.core.exit_codes import EXIT_THRESHOLD
 from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore
-from swarmproof.records.service.task_times import split_operation
+from swarmproof.records.measurements.task_times import split_operation
 from tests.load.scheduling.timing.test_open_load import load_of
 from tests.load.scheduling.timing.test_rate_shape import answers, finished
 from tests.locustfiles.runs import LocustRun, free_port, run_locust

@@ -7,7 +7,7 @@ from xml.etree import ElementTree
 import pytest
 
 from swarmproof.judge.rechecking.amended import recheck
-from swarmproof.records.storage.latency_loader import LatencyLoader
+from swarmproof.records.measurements.latency.loader import LatencyLoader
 from tests.load.script.unfinished.server import FAILED, OK, serving
 from tests.support.leftovers import swarmproof
 from tests.support.real_runs import real_run

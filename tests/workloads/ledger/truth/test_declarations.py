@@ -4,13 +4,13 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from swarmproof.records.histories.attempts import Delivery, ServerAnswer
 from swarmproof.records.histories.block_traces import BlockTrace, StoredAttempt
-from swarmproof.records.histories.call_outcomes import Answer, Delivery
 from swarmproof.records.histories.ledgers import STALLED_LEDGER
 from tests.workloads.ledger.values.test_model import Story
 
 KINDS = ["write", "change", "delete"]
-NOT_THE_LEADER = StoredAttempt("JSONRPC", "book", Delivery.ANSWERED, None, Answer.ERROR, "421", failed=True)
+NOT_THE_LEADER = StoredAttempt("JSONRPC", "book", Delivery.ANSWERED, None, ServerAnswer.ERROR, "421", failed=True)
 
 
 def check_of(steps, status, declaration="", lost=()):

@@ -8,8 +8,8 @@ import pytest
 
 from swarmproof.judge.files import judge_file
 from swarmproof.load.tracking.call_log import CallLog
+from swarmproof.load.tracking.call_outcomes import CallKind, CallOutcome
 from swarmproof.records.histories.block_traces import BlockTrace
-from swarmproof.records.histories.call_outcomes import CallOutcome, Kind
 from swarmproof.records.histories.events import read_events
 from swarmproof.records.histories.ledgers import CONFIRMED, DECLINED, STOPPED
 from swarmproof.records.histories.operations import INFO
@@ -168,7 +168,7 @@ def test_a_redirect_elsewhere_is_not_accused(tmp_path: Path, missing: str, store
 def test_a_page_that_is_named_after_the_request_is_its_own(tmp_path: Path, page: str, expected: str) -> None:
     shop: Any = Shop(tmp_path)
     for ref, location in zip("abcde", ["/ash", "/elm", "/oak", "/yew", page], strict=True):
-        call = CallOutcome(Kind.HTTP, "POST", "/form", request=b"title=Old+Fig")
+        call = CallOutcome(CallKind.HTTP, "POST", "/form", request=b"title=Old+Fig")
         CallLog().end_http(call, 302, location)
         shop.write(ref, request=BlockTrace([BlockAttempt(call).stored()]))
     shop.read("abcd")

@@ -3,8 +3,9 @@
 import pytest
 
 from swarmproof.judge.checker import Asked
+from swarmproof.load.tracking.call_outcomes import CallKind, CallOutcome, ScriptDecision
+from swarmproof.records.histories.attempts import Delivery, ServerAnswer
 from swarmproof.records.histories.block_traces import GRPC_OK, BlockTrace, Ending, StoredAttempt
-from swarmproof.records.histories.call_outcomes import Answer, CallOutcome, Decision, Delivery, Kind
 from swarmproof.records.run.fault_traits import FaultTraits
 from swarmproof.records.run.faults import FaultPeriod, InjectedStatus
 from swarmproof.workloads.ledger.recording.attempts import BlockAttempt
@@ -20,8 +21,10 @@ def http(*statuses):
     return BlockTrace([StoredAttempt("DELETE", "/x", *delivery) for delivery in deliveries])
 
 
-EVENT = BlockTrace([BlockAttempt(CallOutcome(Kind.EVENT, "LDAP", "delete", decision=Decision.FAILED)).stored()])
-RPC = BlockTrace([StoredAttempt("RPC", "delete", Delivery.ANSWERED, None, Answer.ERROR, "7", failed=True)])
+EVENT = BlockTrace(
+    [BlockAttempt(CallOutcome(CallKind.EVENT, "LDAP", "delete", decision=ScriptDecision.FAILED)).stored()]
+)
+RPC = BlockTrace([StoredAttempt("RPC", "delete", Delivery.ANSWERED, None, ServerAnswer.ERROR, "7", failed=True)])
 FAILURES = [EVENT, RPC, http(500), http(None), http(GRPC_OK + 13), BlockTrace((), Ending.RAISED, "KeyError")]
 
 

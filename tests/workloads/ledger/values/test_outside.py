@@ -6,7 +6,8 @@ from types import SimpleNamespace
 import msgpack
 import pytest
 
-from swarmproof.records.histories.call_outcomes import Answer, CallOutcome, Kind
+from swarmproof.load.tracking.call_outcomes import CallKind, CallOutcome
+from swarmproof.records.histories.attempts import ServerAnswer
 from swarmproof.workloads.ledger.recording import untracked
 from tests.support.truth.renaming import Renaming
 from tests.workloads.ledger.values.test_model import Story
@@ -28,8 +29,8 @@ def check(request, named, *, gone=(), changed=(), has_ids=True, status=200, seed
     for number in named:
         fields = {"id": number, "ref": ref_of(number), "fate": number in gone, "all": json.dumps(list(gone))}
         method, path, body = f"{rename(request).format(**fields)} ".split(" ", 2)
-        call = CallOutcome(Kind.HTTP, method, path, rename("label"), LATER_NS, request=body.encode(), code=status)
-        call.ended_ns, call.answer = LATER_NS + 1, Answer.REPLY if status == 200 else Answer.ERROR
+        call = CallOutcome(CallKind.HTTP, method, path, rename("label"), LATER_NS, request=body.encode(), code=status)
+        call.ended_ns, call.answer = LATER_NS + 1, ServerAnswer.REPLY if status == 200 else ServerAnswer.ERROR
         worker.on_attempt(call)
     worker.on_report_to_master(report := {})
     master.on_worker_report(msgpack.loads(msgpack.dumps(report)))
@@ -94,7 +95,9 @@ def test_a_request_that_names_nothing(monkeypatch, sent, clears, steps, lost):
             owners[ref_of(number)] = step
         elif step.isupper():
             times = {"sent_ns": story.now - 2, "ended_ns": story.now - 1}
-            collector.on_attempt(CallOutcome(Kind.HTTP, *sent.split(), code=200, answer=Answer.REPLY, **times))
+            collector.on_attempt(
+                CallOutcome(CallKind.HTTP, *sent.split(), code=200, answer=ServerAnswer.REPLY, **times)
+            )
             owners = {ref: user for ref, user in owners.items() if not clears or user != step.lower()}
         else:
             owners = dict(list(owners.items())[: -1 if step == "-" else 0])
@@ -127,7 +130,9 @@ def test_the_requests_beyond_the_limit_are_counted(monkeypatch):
 @pytest.mark.parametrize(("read", "left"), [([b"all"], 0), ([b"other"], 1), ([b"all", b"all"], 1), ([], 1)])
 def test_a_request_that_a_reader_sends_once_deletes_nothing(read, left):
     def call(body):
-        return CallOutcome(Kind.MESSAGE, "RPC", "act", "act", 1, request=body, ended_ns=2, answer=Answer.REPLY)
+        return CallOutcome(
+            CallKind.MESSAGE, "RPC", "act", "act", 1, request=body, ended_ns=2, answer=ServerAnswer.REPLY
+        )
 
     worker, master = untracked.Untracked(), untracked.Untracked()
     worker.on_attempt(call(b"all"))

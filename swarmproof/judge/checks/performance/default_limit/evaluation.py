@@ -22,9 +22,9 @@ from swarmproof.judge.limit_language.limits import DEFAULT_LIMIT, Limit, Result,
 from swarmproof.judge.outages.reconnects import is_overloaded
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, LatencyStore
+from swarmproof.records.measurements.sender_pages import Source
 from swarmproof.records.run.observations import split_tolerance
 from swarmproof.records.service.routes import route_of
-from swarmproof.records.service.sender_pages import Source
 
 _LIMIT: Final = parse(*sides_of(DEFAULT_LIMIT))
 #: Routes that all fail at just the limit's rate are blamed in at most this share of the runs.

@@ -16,13 +16,14 @@ from swarmproof.judge.limit_language.phases import all_seconds, period_of, stret
 from swarmproof.judge.limit_language.stages import in_stage
 from swarmproof.judge.observations.tolerances import Tolerance
 from swarmproof.judge.outages.deadline import deadlines_of
-from swarmproof.records.loads.spikes import scheduled_spikes
+from swarmproof.records.derived.spikes import scheduled_spikes
 from swarmproof.records.measurements.latency import LatencyStore
-from swarmproof.records.measurements.request_names import ANY_ID, OTHER_NAMES
+from swarmproof.records.measurements.request_names import OTHER_NAMES
 from swarmproof.records.measurements.roles import LISTEN, Role
+from swarmproof.records.measurements.sender_pages import Source
 from swarmproof.records.run.faults import FaultPeriod
 from swarmproof.records.service.failure_places import FailurePlace
-from swarmproof.records.service.sender_pages import Source
+from swarmproof.records.service.routes import ANY_ID
 
 #: The tolerances that accept a request's failures at any time.
 _OF_FAILURES: Final = ("failures", OVERLOAD)

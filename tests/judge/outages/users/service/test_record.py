@@ -8,8 +8,8 @@ import pytest
 
 from swarmproof.judge.checks.delivery.account import classes_of
 from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.task_times import TaskEnds
 from swarmproof.records.service.interruptions import InterruptionEnd, InterruptionKind
-from swarmproof.records.service.task_times import TaskEnds
 from tests.judge.outages.users.service.server import serving
 from tests.support.real_runs import RealRun
 

@@ -8,8 +8,8 @@ import pytest
 from benchmarks.long_run import generate
 from swarmproof.records.exports import write_exports
 from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.latency.loader import LatencyLoader
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
-from swarmproof.records.storage.latency_loader import LatencyLoader
 from swarmproof.records.storage.salvage import SalvagedRun
 from swarmproof.report.conclusion import conclude
 from swarmproof.report.outcome import check_path

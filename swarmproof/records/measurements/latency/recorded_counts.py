@@ -5,8 +5,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from swarmproof.records.measurements.evidence import Evidence, Place, Raised
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, UNKNOWN, Delta, LatencyStore
 from swarmproof.records.measurements.latency_recorder import listeners_in
+from swarmproof.records.measurements.task_times import TaskEnd, task_rows
 from swarmproof.records.service.control_counts import RecordedCounts
-from swarmproof.records.service.task_times import TaskEnd, task_rows
 
 
 def add_delta(counts: RecordedCounts, delta: Delta) -> None:

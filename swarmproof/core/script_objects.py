@@ -24,9 +24,3 @@ def text_of(value: object, convert: Callable[[Any], str] = repr) -> str:
         return convert(value)
     except Exception:
         return f"<{type(value).__name__}>"
-
-
-def ready_ns(user: object) -> int:
-    """Return when the last request of one of our users ended; 0 for others. Our clients fire no event for a success."""
-    at_ns = attribute_of(attribute_of(user, "pace"), "ready_ns")
-    return at_ns if type(at_ns) is int else 0

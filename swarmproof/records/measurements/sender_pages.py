@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from typing import Self
 
 from swarmproof.records.measurements.latency_pages import Pages, Row, Total
-from swarmproof.records.service.senders import NO_SENDER
+from swarmproof.records.measurements.senders import NO_SENDER
 
 #: A sender and a name.
 Source = tuple[str, str]

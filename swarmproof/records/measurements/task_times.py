@@ -12,8 +12,8 @@ from typing import Any, NamedTuple
 from swarmproof.records.measurements.histogram import NO_TIMES, Histogram, HistogramSum, Packed, checked
 from swarmproof.records.measurements.latency_pages import Pages, outcomes_of
 from swarmproof.records.measurements.quick_failures import QuickFailures
-from swarmproof.records.service.sender_pages import Source
-from swarmproof.records.service.senders import NO_SENDER
+from swarmproof.records.measurements.sender_pages import Source
+from swarmproof.records.measurements.senders import NO_SENDER
 
 
 class TaskEnd(IntEnum):

@@ -8,6 +8,7 @@ import contextlib
 from typing import Final
 
 from swarmproof.records.clocks import CLOCKS_JSON
+from swarmproof.records.integrity.file_list import RECORDS_JSON, compare_with_file_list, record_files
 from swarmproof.records.measurements.latency import RESPONSE, LatencyStore
 from swarmproof.records.run.phases import TERMINATED
 from swarmproof.records.run.progress import read_totals
@@ -21,7 +22,6 @@ from swarmproof.records.run_directory import (
     RunDirectoryError,
 )
 from swarmproof.records.storage.appending import describe_stopped, stopped_in
-from swarmproof.records.storage.file_list import RECORDS_JSON, compare_with_file_list, record_files
 from swarmproof.records.storage.salvage import SalvagedRun, note_damage, salvaging
 from swarmproof.records.storage.streams import note_cut_record
 

@@ -14,10 +14,9 @@ from typing import Any, Final
 from urllib.parse import unquote, urljoin, urlsplit
 
 from swarmproof.load.tracking import graphql
-from swarmproof.records.internal_errors import internal_errors
+from swarmproof.load.tracking.internal_errors import internal_errors
+from swarmproof.records.histories.attempts import READING, Delivery, ServerAnswer
 
-#: The methods that HTTP and SQL define as changing nothing.
-READING: Final = frozenset({"GET", "HEAD", "OPTIONS", "TRACE", "QUERY", "PROPFIND", "SELECT"})
 #: These statuses ask for the same request at another address (RFC 9110, 15.4.8 and 15.4.9).
 REPEATING: Final = (307, 308)
 #: The request type of a gRPC call.
@@ -26,7 +25,7 @@ GRPC: Final = "GRPC"
 MAX_BODY_BYTES: Final = 1 << 14
 
 
-class Kind(Enum):
+class CallKind(Enum):
     """Where a record comes from, and so what its `code` means."""
 
     HTTP = auto()
@@ -39,33 +38,7 @@ class Kind(Enum):
     UNSEEN = auto()
 
 
-class Delivery(Enum):
-    """What the connection did."""
-
-    NOT_SENT = auto()
-    #: It was sent, and the protocol has no reply to it.
-    ONE_WAY = auto()
-    #: It may have arrived, but the wait ended by a timeout, a lost connection or a stop.
-    UNANSWERED = auto()
-    ANSWERED = auto()
-    #: The response broke off after its status.
-    CUT = auto()
-    #: Its client cannot be observed, or the script has not waited for the end of a gRPC call.
-    UNSEEN = auto()
-
-
-class Answer(Enum):
-    """What the server said."""
-
-    REPLY = auto()
-    #: It has certainly had no effect.
-    REFUSAL = auto()
-    ERROR = auto()
-    VIOLATION = auto()
-    REDIRECT = auto()
-
-
-class Decision(Enum):
+class ScriptDecision(Enum):
     """What the script made of it. It may accept an error, and reject a reply."""
 
     #: By `success()` or `allow_errors`.
@@ -76,14 +49,14 @@ class Decision(Enum):
     FAILED = auto()
 
 
-_FAILING: Final = (Decision.REJECTED, Decision.FAILED)
+_FAILING: Final = (ScriptDecision.REJECTED, ScriptDecision.FAILED)
 
 
 @dataclass(slots=True, eq=False)
 class CallOutcome:
     """One request on the wire. Times are monotonic; `sent_ns` is 0 if it was not sent, and `ended_ns` until it ends."""
 
-    kind: Kind
+    kind: CallKind
     #: The HTTP method, or Locust's request type.
     request_type: str
     #: The path of its URL or gRPC method, or else its name.
@@ -110,13 +83,13 @@ class CallOutcome:
     #: In a block, the body of a response that our HTTP client reads as it arrives.
     stream: Any = field(default=None, repr=False)
 
-    answer: Answer | None = None
+    answer: ServerAnswer | None = None
     #: The server's status or error code.
     code: int | str | None = None
     #: Where a redirect leads.
     location: str = field(default="", repr=False)
 
-    decision: Decision | None = None
+    decision: ScriptDecision | None = None
     #: A `request` event has been matched with it, or none will be.
     is_reported: bool = False
     #: That event is all that is known of it.
@@ -125,7 +98,7 @@ class CallOutcome:
     @property
     def writes(self) -> bool:
         """Whether it may change something."""
-        return not self.only_reads and (self.kind is not Kind.HTTP or http_writes(self.request_type, self.request))
+        return not self.only_reads and (self.kind is not CallKind.HTTP or http_writes(self.request_type, self.request))
 
     @property
     def has_failed_check(self) -> bool:
@@ -152,8 +125,8 @@ class CallOutcome:
 
     def note_graphql_errors(self, content: Callable[[], object]) -> None:
         """Look at the body of its response: a GraphQL server answers 200 to a mutation that it rejects."""
-        if self.answer is Answer.REPLY and graphql.is_graphql(self.request) and graphql.has_errors(content()):
-            self.answer = Answer.ERROR
+        if self.answer is ServerAnswer.REPLY and graphql.is_graphql(self.request) and graphql.has_errors(content()):
+            self.answer = ServerAnswer.ERROR
 
 
 def http_writes(method: str, body: bytes) -> bool:

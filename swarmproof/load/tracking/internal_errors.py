@@ -11,39 +11,19 @@ object of the script. `load.process.processes.error_reports` takes the errors to
 
 import functools
 import logging
-import os
 import traceback
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Final, NamedTuple
+from typing import Final
 
 from swarmproof.core.machine_errors import machine_failure, remedy_in
 from swarmproof.load.tracking.exception_state import exception_state
-from swarmproof.records.run.load_kinds import INTERNAL_ERROR, MACHINE_FAILURE
-from swarmproof.records.run.observations import Observation
+from swarmproof.records.run.internal_errors import InternalError, line_of
 
 logger = logging.getLogger("swarmproof.fleet")
 
 #: The first few explain the result, and a broken function may fail on every request.
 _MAX_LINES: Final = 20
-_MAX_TEXT_CHARS: Final = 500
-
-
-class InternalError(NamedTuple):
-    #: The file name and line number at which it was raised.
-    line: str
-    text: str
-
-    @classmethod
-    def of(cls, error: BaseException, opening: str) -> InternalError:
-        line, message = line_of(error), message_of(error)[:_MAX_TEXT_CHARS]
-        text = f"{opening} {type(error).__name__} at {line}: {message}"
-        return cls(line, machine_failure(error) or text)
-
-    def observation(self) -> Observation:
-        """A file that the machine refuses is no bug of ours."""
-        remedy = remedy_in(self.text)
-        return Observation(MACHINE_FAILURE if remedy else INTERNAL_ERROR, self.line, self.text, next_step=remedy)
 
 
 class InternalErrors:
@@ -96,14 +76,6 @@ class InternalErrors:
 internal_errors: Final = InternalErrors()
 
 
-def message_of(error: BaseException) -> str:
-    """Return the text of any exception, in a form that can be stored. Its `__str__` may be the script's."""
-    try:
-        return str(error).encode(errors="backslashreplace").decode()
-    except Exception:
-        return "(its message cannot be read)"
-
-
 def log_text(error: BaseException, heading: str) -> str:
     """Return an exception's traceback, or one line if our code has only met a failure of the machine."""
     if is_internal(error) and (failure := machine_failure(error)):
@@ -128,11 +100,3 @@ def bookkeeping[**Parameters, Result](function: Callable[Parameters, Result]) ->
             raise
 
     return call
-
-
-def line_of(error: BaseException) -> str:
-    """Return the file name and line number at the end of the traceback, for the message."""
-    if not (steps := list(traceback.walk_tb(error.__traceback__))):
-        return ":0"
-    frame, number = steps[-1]
-    return f"{os.path.basename(frame.f_code.co_filename)}:{number}"

@@ -1,0 +1,1 @@
+"""Terms of the network that the wire formats and the records share."""

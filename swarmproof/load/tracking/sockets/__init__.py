@@ -1,0 +1,1 @@
+"""What Linux tells about a socket's unread data."""

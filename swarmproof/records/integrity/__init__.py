@@ -1,0 +1,1 @@
+"""Whether the records of a run are complete and unchanged."""
