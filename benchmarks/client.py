@@ -36,8 +36,8 @@ from benchmarks import stock  # noqa: E402
 from swarmproof.client.engine.loop import engine_of_this_thread  # noqa: E402
 from swarmproof.client.recording import statistics as batches  # noqa: E402
 from swarmproof.client.recording.statistics import Tally  # noqa: E402
+from swarmproof.load.control.time_slices import in_turns  # noqa: E402
 from swarmproof.load.process.measuring.user_records import Loading  # noqa: E402
-from swarmproof.load.time_slices import in_turns  # noqa: E402
 from swarmproof.load.tracking.recorder import recorder  # noqa: E402
 from swarmproof.locustfiles import envelope, f00d, websocket_echo, websocket_rpc  # noqa: E402
 from swarmproof.records.measurements.latency import LatencyStore  # noqa: E402

@@ -83,7 +83,7 @@ class ProtocolUser(User):
     follows_rate: ClassVar[bool] = True
     #: Whether `--rate` can count this class's requests; see `swarmproof.records.loads.resolution`.
     _schedules_requests: ClassVar[bool] = True
-    #: Whether plain `locust` gives a verdict on these users; see `swarmproof.load.process.conclusion.claims`.
+    #: Whether plain `locust` gives a verdict on these users; see `swarmproof.load.process.verdicts.claims`.
     _checks_replies: ClassVar[bool] = True
     #: The URL schemes that `host` may have.
     schemes: ClassVar[tuple[str, ...]] = ("tcp",)

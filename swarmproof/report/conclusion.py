@@ -19,6 +19,7 @@ from swarmproof.judge.outages.costs import write_outages
 from swarmproof.records.histories.operations import HistoryError
 from swarmproof.records.integrity.damage import open_salvaged
 from swarmproof.records.integrity.file_list import RECORDS_JSON, write_file_list
+from swarmproof.records.junit_file import requested_junit_file
 from swarmproof.records.measurements.latency.loader import LatencyLoader
 from swarmproof.records.run.load_info import LoadInfo, LocustExit
 from swarmproof.records.run.run_info import RunInfo, Spread, update_load_info, update_run_info
@@ -37,7 +38,6 @@ from swarmproof.records.storage.replacing import EARLIER, set_aside
 from swarmproof.records.storage.salvage import SalvagedRun
 from swarmproof.report.contents import Contents, read_contents
 from swarmproof.report.junit import render_junit, write_junit
-from swarmproof.report.junit_file import requested_junit_file
 from swarmproof.report.pages.html import write_html
 from swarmproof.report.result import Result
 from swarmproof.report.text.console import print_report

@@ -11,9 +11,9 @@ from typing import Any, Final
 from swarmproof.core.exit_codes import EXIT_HARNESS, worst
 from swarmproof.faults.schedule import ScheduledFault, build_schedule
 from swarmproof.faults.scheduling.announcement import announce
+from swarmproof.records.junit_file import WorstTest
 from swarmproof.records.run.run_info import RunInfo, read_run_info
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
-from swarmproof.report.junit_file import WorstTest
 from swarmproof.supervisor.live import LiveProgress
 from swarmproof.supervisor.performance_report import print_performance_report
 from swarmproof.supervisor.plan.main_job import has_room_for

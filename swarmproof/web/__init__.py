@@ -1,5 +1,1 @@
-"""What swarmproof adds to Locust's web UI: tabs, a page of its own, a login, and what they are made of."""
-
-from swarmproof.web.routes import attach
-
-__all__ = ["attach"]
+"""What swarmproof adds to Locust's web UI, and the Prometheus metrics. The load reaches both by `core.features`."""

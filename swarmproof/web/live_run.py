@@ -13,6 +13,7 @@ from swarmproof.judge.outages.recovery import RecoveryTime
 from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.options.own import is_planned, own_option
 from swarmproof.load.process.measuring.progress import recent_rate
+from swarmproof.load.script.request_errors import request_errors
 from swarmproof.load.script.user_errors import user_errors
 from swarmproof.records.examples.logs import EXAMPLE_LOGS_JSONL
 from swarmproof.records.examples.stored import EXAMPLES_JSONL, PRIVATE_EXAMPLES, Example, ExampleReader
@@ -41,7 +42,7 @@ from swarmproof.report.contents import Contents
 from swarmproof.report.json_values import mapping, objects
 from swarmproof.report.pages.locust_tables import outages_by_fault
 from swarmproof.report.stored_verdict import StoredVerdict
-from swarmproof.report.topics.failures import Failure, failures_from, request_errors
+from swarmproof.report.topics.failures import Failure, failures_from
 from swarmproof.report.topics.table import names_with_total
 from swarmproof.report.topics.waiting import load_period
 from swarmproof.targets.runtime.control import ControlError, Reply, ask

@@ -19,7 +19,7 @@ from locust.runners import Runner
 from locust.util.timespan import parse_timespan
 
 from swarmproof.core.yielding import give_way
-from swarmproof.load.control.environment_state import COMMANDER
+from swarmproof.load.control.environment_state import CommanderView
 from swarmproof.load.locust_adapter.default_options import reuse_form_options
 from swarmproof.load.locust_adapter.environment.parts import app_of, runner_of, web_ui_of
 from swarmproof.load.locust_adapter.html_report import compile_report_once, extend_html_report
@@ -115,8 +115,9 @@ class BadRequest(Exception):
         self.status = status
 
 
-def attach(environment: Environment, live: Live) -> None:
-    """Add everything to the web UI of `environment`."""
+def attach(commander: CommanderView) -> None:
+    """Add everything to the web UI of a master or local runner."""
+    environment, live = commander.environment, Live(commander)
     web_ui = web_ui_of(environment)
     options = environment.parsed_options
     base = (getattr(options, "web_base_path", "") or "").rstrip("/")
@@ -140,14 +141,14 @@ def attach(environment: Environment, live: Live) -> None:
 
     def report_sections(theme: str) -> str:
         if not has_request_context():  # `--html` is written as Locust exits
-            return COMMANDER.require(environment).html_sections(theme)
+            return commander.html_sections(theme)
         return locust_sections(live.store.measured(), live.run, theme, verdict_panel(live))
 
     extend_html_report(report_sections)
 
     def note_stop_button(**_: Any) -> None:
         if has_request_context():  # the run time and thresholds stop a test from greenlets of their own
-            COMMANDER.require(environment).stopped_by_hand = True
+            commander.stopped_by_hand = True
 
     prepend_listener(environment.events.test_stopping, note_stop_button)  # before the extension looks for the cause
 

@@ -9,14 +9,12 @@ from hypothesis import strategies as st
 from locust.exception import CatchResponseError
 from locust.stats import StatsError
 
+from swarmproof.load.script.request_errors import KEPT_CHARS, KEPT_TEXTS, request_errors
 from swarmproof.report.text.terminal import printable
 from swarmproof.report.topics.failures import (
-    KEPT_CHARS,
-    KEPT_TEXTS,
     MOST_CHARS,
     MOST_ROWS,
     Failure,
-    errors_of,
     failure_lines,
     failure_rows,
     failures_of,
@@ -74,6 +72,10 @@ def test_many_reasons_are_counted_and_long_ones_cut() -> None:
 def test_a_terminal_is_not_told_what_to_do() -> None:
     assert printable("red \x1b[31m\r\n\u202eend\ud800 é – [bold]") == r"red \x1b[31m\r\n\u202eend\ud800 é – [bold]"
     assert failure_lines([Failure("a\tb", "\x07", 1200)]) == [r"1 200 × a\tb: \x07"]
+
+
+def errors_of(runner):
+    return [error.to_json() for error in request_errors(runner)]
 
 
 def runner(*errors: StatsError) -> Any:

@@ -20,6 +20,7 @@ from prometheus_client import CollectorRegistry
 
 from benchmarks.web_pages.past import add_past
 from swarmproof.core import yielding
+from swarmproof.load.control.shared_slices import Slices
 from swarmproof.load.locust_adapter.default_options import form_options
 from swarmproof.load.locust_adapter.patches import without_wrapper
 from swarmproof.load.process.measuring.generator_health import Health
@@ -29,7 +30,7 @@ from swarmproof.records.measurements.offered import Offered
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.web.live_run import Live
 from swarmproof.web.monitoring import metrics, page_work
-from swarmproof.web.monitoring.page_work import BackgroundResults, Slices, in_slices
+from swarmproof.web.monitoring.page_work import BackgroundResults, in_slices
 from swarmproof.web.tabs import extended_stats
 from swarmproof.web.view import view
 from tests.web.test_view import SECOND, extension_of

@@ -9,9 +9,8 @@ from locust.exception import CatchResponseError, LocustError, ResponseError
 
 from swarmproof.client.recording.failures import UserCodeRaised
 from swarmproof.core.units import NS_PER_MS
-from swarmproof.load.locust_adapter.attempts.request_events import note_report
 from swarmproof.load.locust_adapter.http_clients.raised_blocks import fail_if_unhandled, is_stream_given_up
-from swarmproof.load.locust_adapter.http_clients.session_calls import leave_observed, note_decision
+from swarmproof.load.locust_adapter.http_clients.session_calls import leave_observed, note_decision, note_report
 from swarmproof.load.locust_adapter.listeners import ENDINGS
 from swarmproof.load.locust_adapter.runtime.hidden_exceptions import note_hidden_exception
 from swarmproof.load.tracking.call_outcomes import CallOutcome

@@ -26,15 +26,15 @@ from swarmproof.core.redaction.names import is_secret_column
 from swarmproof.core.redaction.shared_logins import remember_login
 from swarmproof.load.control.environment_state import USED_UP_FEEDS
 from swarmproof.load.feeds.courier import COURIER
-from swarmproof.load.feeds.errors import FeedError, FeedUsedUp
 from swarmproof.load.feeds.lending import Lender
 from swarmproof.load.feeds.queues.queue import FeedQueue
 from swarmproof.load.feeds.returning import COMING, GIVEN_BACK, INQUIRY, ReturningSource
 from swarmproof.load.feeds.rows import Format, Rows, SetupRows
 from swarmproof.load.feeds.sharing import ROWS, WANTED, Asker, Supply
 from swarmproof.load.fleet.listening import protect_ports
-from swarmproof.load.locust_adapter.loop_clock import update_clock_at_init
-from swarmproof.load.locust_adapter.runtime.owners import follow_owners
+from swarmproof.load.locust_adapter.owners import follow_owners
+from swarmproof.load.locust_adapter.runtime.loop_clock import update_clock_at_init
+from swarmproof.load.script.feed_errors import FeedError, FeedUsedUp
 from swarmproof.load.setups.registry import SETUPS, Setup, SetupError
 from swarmproof.load.setups.values import decode, hide_secrets
 from swarmproof.load.startup.used_files import FEED_FILES

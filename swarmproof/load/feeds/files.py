@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Final, TextIO
 
 from swarmproof.core.text_files import NotTextError, open_text
-from swarmproof.load.feeds.errors import FeedError
+from swarmproof.load.script.feed_errors import FeedError
 
 #: A row travels to its worker in one message.
 MAX_LINE_CHARS: Final = 1 << 23

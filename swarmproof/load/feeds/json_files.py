@@ -10,8 +10,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final, TextIO
 
-from swarmproof.load.feeds.errors import FeedError
 from swarmproof.load.feeds.files import bounded_lines
+from swarmproof.load.script.feed_errors import FeedError
 from swarmproof.load.startup.script_output import announce_warning
 from swarmproof.records.storage.json_arrays import CHUNK_CHARS, JsonArray
 from swarmproof.records.storage.values import LimitError, read_json

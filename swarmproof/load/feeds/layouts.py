@@ -10,7 +10,7 @@ from contextlib import suppress
 from itertools import takewhile
 from typing import Final, NamedTuple, TextIO
 
-from swarmproof.load.feeds.errors import FeedError
+from swarmproof.load.script.feed_errors import FeedError
 
 #: What separates cells, with the names for people.
 SEPARATORS: Final = {",": "commas", ";": "semicolons", "\t": "tabs", "|": "bars"}

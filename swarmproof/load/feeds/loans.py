@@ -10,7 +10,7 @@ from weakref import finalize
 from gevent import Greenlet, get_hub, getcurrent
 from locust import User
 
-from swarmproof.load.locust_adapter.runtime.owners import is_stopping, owner_of, when_started
+from swarmproof.load.locust_adapter.owners import is_stopping, owner_of, when_started
 from swarmproof.load.tracking.greenlet_state import greenlet_state
 
 #: The user's greenlet, and the one that has asked for the rows, if that is another.

@@ -14,12 +14,12 @@ from typing import Any, NamedTuple
 import orjson
 
 from swarmproof.core.portable import system
-from swarmproof.load.feeds.errors import FeedError
 from swarmproof.load.feeds.files import open_feed
 from swarmproof.load.feeds.json_files import JSON_SUFFIXES, json_rows
 from swarmproof.load.feeds.stray_rows import StrayRows
 from swarmproof.load.feeds.tables import IF_NO_HEADER, Table
 from swarmproof.load.rehearsal.hooks import Rehearsal
+from swarmproof.load.script.feed_errors import FeedError
 from swarmproof.load.setups.values import encode
 from swarmproof.load.startup.script_output import announce_warning
 from swarmproof.records.storage.temporary import temporary_file_of

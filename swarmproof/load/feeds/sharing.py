@@ -24,8 +24,8 @@ from gevent.event import AsyncResult
 from locust import runners
 from numpy.random import default_rng  # `np.random` would import it during the load
 
-from swarmproof.load.feeds.errors import FeedError
 from swarmproof.load.feeds.rows import Rows, SetupRows
+from swarmproof.load.script.feed_errors import FeedError
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.load.tracking.user_life import life_of
 from swarmproof.records.run.load_info import UsedUpFeed

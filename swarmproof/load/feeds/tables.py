@@ -5,9 +5,9 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import Final, TextIO
 
-from swarmproof.load.feeds.errors import FeedError
 from swarmproof.load.feeds.files import MAX_EMPTY_LINES, MAX_LINE_CHARS, bounded_lines
 from swarmproof.load.feeds.layouts import MAIL_ADDRESS, SEPARATORS, Row, find_layout
+from swarmproof.load.script.feed_errors import FeedError
 
 #: As many as a spreadsheet has.
 MAX_COLUMNS: Final = 16_384

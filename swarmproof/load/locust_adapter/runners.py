@@ -10,7 +10,7 @@ from locust.env import Environment
 from locust.runners import Runner, WorkerRunner
 
 from swarmproof.load.locust_adapter import patches
-from swarmproof.load.locust_adapter.runtime.owners import observe_starts
+from swarmproof.load.locust_adapter.owners import observe_starts
 from swarmproof.load.tracking.recorder import recorder
 
 #: Is called with the method that it replaces.

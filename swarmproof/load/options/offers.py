@@ -12,7 +12,7 @@ from collections.abc import Callable
 from functools import lru_cache
 from typing import Any, Final
 
-from swarmproof.load.locust_adapter.loop_clock import update_clock_at_init
+from swarmproof.load.locust_adapter.runtime.loop_clock import update_clock_at_init
 from swarmproof.load.options.own import add_own_options, own_option
 from swarmproof.load.options.run_settings import ChoosesReads
 from swarmproof.load.options.timeouts import CONNECT_DEADLINE_S, REPLY_TIMEOUT_S

@@ -12,9 +12,9 @@ import gevent
 from swarmproof.core.yielding import yielding_to
 from swarmproof.judge.limit_language.limits import Limit
 from swarmproof.load.control.abort_thresholds import Watch
+from swarmproof.load.control.shared_slices import Slices
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.records.measurements.latency import LatencyStore
-from swarmproof.web.monitoring.page_work import Slices
 
 #: The share of the time that the checks of one limit may take. It is checked less often if they would need more.
 #: A limit with a window gets a greater share, because a window that is skipped cannot end the run later.

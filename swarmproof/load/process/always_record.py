@@ -5,6 +5,6 @@ themselves, and a test that checks anything is always recorded.
 """
 
 from swarmproof.load.process import attachment  # noqa: F401  (attaches itself)
-from swarmproof.load.process.conclusion.claims import record_every_test
+from swarmproof.load.process.verdicts.claims import record_every_test
 
 record_every_test()

@@ -2,7 +2,7 @@
 
 It works the same in a local runner, with ``--master``, ``--worker`` or ``--processes``, and in the web UI. The master
 or local runner creates the run directory. Workers on its machine write into that; others send their records with
-Locust's reports. `conclusion.claims` decides which tests are recorded.
+Locust's reports. `verdicts.claims` decides which tests are recorded.
 """
 
 import atexit
@@ -23,7 +23,6 @@ from swarmproof.load.control import fast_requests, optimizations
 from swarmproof.load.control.environment_state import COMMANDER
 from swarmproof.load.control.interrupts import interrupt_in_main_greenlet
 from swarmproof.load.control.pauses import prepare_worker
-from swarmproof.load.control.stop_test_handler import StopTestHandler
 from swarmproof.load.control.worker_stop import WorkerStop
 from swarmproof.load.fleet.joining.admission import admit_workers
 from swarmproof.load.fleet.joining.introduction import introduce_workers
@@ -35,22 +34,24 @@ from swarmproof.load.locust_adapter.http_clients.unreadable_bodies import report
 from swarmproof.load.locust_adapter.late_join import before_worker_connects, hold_spawning_until_init
 from swarmproof.load.locust_adapter.listeners import listeners_of, prepend_listener
 from swarmproof.load.locust_adapter.locust_csv import escape_locust_csv
-from swarmproof.load.locust_adapter.loop_clock import update_clock_at_init
 from swarmproof.load.locust_adapter.parsers import decode_config_files
 from swarmproof.load.locust_adapter.runners import keep_monitor_running
+from swarmproof.load.locust_adapter.runtime.loop_clock import update_clock_at_init
 from swarmproof.load.options import thresholds
 from swarmproof.load.options.own import add_own_options, own_option
-from swarmproof.load.process.conclusion.claims import needs_records, needs_verdict
-from swarmproof.load.process.conclusion.verdict import stream_of
+from swarmproof.load.process.library_use import is_extended
 from swarmproof.load.process.measuring import busy_poll
 from swarmproof.load.process.measuring.memory_forecast import MemoryWatch
 from swarmproof.load.process.output import name_limit
+from swarmproof.load.process.output.metrics_options import add_options as add_metrics_options
 from swarmproof.load.process.output.redacted_output import redact_locust_output
 from swarmproof.load.process.preparation.idle_options import refuse_idle_options
-from swarmproof.load.process.preparation.library_use import is_extended
 from swarmproof.load.process.processes.attached import EXTENSION
 from swarmproof.load.process.processes.master import Commander
+from swarmproof.load.process.processes.stop_test_handler import StopTestHandler
 from swarmproof.load.process.processes.worker import Worker
+from swarmproof.load.process.verdicts.claims import needs_records, needs_verdict
+from swarmproof.load.process.verdicts.verdict import stream_of
 from swarmproof.load.script import split_times
 from swarmproof.load.script.repeated_tracebacks import repeated_tracebacks
 from swarmproof.load.script.script_exit import script_exit
@@ -58,7 +59,7 @@ from swarmproof.load.setups.registry import SETUPS
 from swarmproof.load.setups.sharing import ValueReceiver
 from swarmproof.load.startup import labels, tolerances
 from swarmproof.targets.runtime.lost_output import flush_or_drop
-from swarmproof.web.monitoring.metrics_options import add_options as add_metrics_options
+lazy from swarmproof.core.features import FEATURES
 
 
 def _add_options(parser: Any) -> None:
@@ -129,14 +130,7 @@ def _on_init(environment: Environment, **_: Any) -> None:
         MemoryWatch(environment)
         extend_html_report(extension.html_sections)
         if environment.web_ui:
-            _extend_web_ui(extension)
-
-
-def _extend_web_ui(extension: Commander) -> None:
-    from swarmproof.web import attach
-    from swarmproof.web.live_run import Live
-
-    attach(extension.environment, Live(extension))
+            FEATURES["web-ui"](extension)
 
 
 escape_unencodable()

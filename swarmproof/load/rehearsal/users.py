@@ -31,7 +31,6 @@ from locust.runners import Runner
 
 from swarmproof.core.script_objects import attribute_of
 from swarmproof.load.control.queue_state import PROSPECTS
-from swarmproof.load.feeds.errors import FeedUsedUp
 from swarmproof.load.locust_adapter.environment.parts import available_classes, runner_of
 from swarmproof.load.locust_adapter.task_lists import task_name, unrunnable_functions
 from swarmproof.load.locust_adapter.task_walk import TaskKey, TaskWalk
@@ -42,6 +41,7 @@ from swarmproof.load.options.profiles import profile_of
 from swarmproof.load.rehearsal.journal import Journal, OpenStep, is_synchronizing, script_lines
 from swarmproof.load.rehearsal.prospects import TryProspects
 from swarmproof.load.rehearsal.time_limit import Overdue, TimeLimits
+from swarmproof.load.script.feed_errors import FeedUsedUp
 from swarmproof.load.script.pending_checks import has_pending_check
 from swarmproof.load.script.script_exceptions import is_ours, is_users, place_of
 from swarmproof.load.startup.jobs import TryJob

@@ -48,7 +48,7 @@ class GreenletState:
     """The fields up to `leftovers` are inherited by the greenlets and executor jobs that this greenlet starts."""
 
     life: UserLife | None = None
-    #: The greenlet of its user. Set only in a test with a returning feed; see `locust_adapter.runtime.owners`.
+    #: The greenlet of its user. Set only in a test with a returning feed; see `locust_adapter.owners`.
     owner: Any = None
     #: Set by the greenlet's first task.
     lane: Lane | None = None

@@ -7,28 +7,20 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from heapq import nlargest
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from swarmproof.core.yielding import interruptible
 from swarmproof.records.examples.exchange import LINE_CHARS, Exchange
-from swarmproof.records.examples.folding import OTHERS, Shapes
+from swarmproof.records.examples.folding import Shapes
 from swarmproof.records.examples.selection import Words, words_of
 from swarmproof.records.examples.stored import Example
 from swarmproof.records.run.load_info import LoadInfo, RequestError, UserError
 from swarmproof.report.text.terminal import printable
 
-if TYPE_CHECKING:
-    from locust.runners import Runner
-
 #: So many reasons are told where people read; all of them stand in run.json.
 MOST_ROWS: Final = 20
 #: A reason that is told is cut to this: the first words of a page of HTML say as much as all of it.
 MOST_CHARS: Final = 200
-#: Bounds of what is kept in run.json and compared, the most frequent first: a server that answers each request with
-#: another page must neither fill a disk nor keep a busy load generator reading.
-KEPT_TEXTS: Final = 2_000
-KEPT_CHARS: Final = 2_000
 
 _QUOTED_REPLIES: Final = 2
 _PUNCTUATION: Final = re.compile(r"\\t|\\r|\W")
@@ -154,29 +146,6 @@ def _without_word(text: str, word: str) -> str:
 
 def _joined(separator: str, *parts: object) -> str:
     return separator.join(str(part) for part in parts if part)
-
-
-def errors_of(runner: Runner) -> list[dict[str, Any]]:
-    """Locust's table of errors for run.json's `load`, of all workers that have reported."""
-    return [error.to_json() for error in request_errors(runner)]
-
-
-def request_errors(runner: Runner) -> list[RequestError]:
-    """Return the most frequent rows of Locust's table of errors, and one for the rest."""
-    errors = list(runner.errors.values())
-    kept = nlargest(KEPT_TEXTS, errors, key=lambda error: error.occurrences) if len(errors) > KEPT_TEXTS else errors
-    found = [
-        RequestError(
-            type=error.method,
-            operation=error.name,
-            # What Locust's own table says: workers send the `repr` of an exception, a process alone has the exception.
-            error=error.to_name().removeprefix(f"{error.method} {error.name}: ")[:KEPT_CHARS],
-            count=error.occurrences,
-        )
-        for error in interruptible(kept)
-    ]
-    rest = sum(error.occurrences for error in errors) - sum(error.occurrences for error in kept)
-    return [*found, RequestError(type="", operation="", error=OTHERS, count=rest)] if rest else found
 
 
 def folded(failures: Iterable[Failure]) -> list[Failure]:

@@ -3,13 +3,14 @@
 from collections.abc import Callable
 from typing import Any
 
+from swarmproof.judge.checks.delivery.cross_check import cross_check_text
 from swarmproof.judge.checks.delivery.lag import MAX_THROTTLED_SHARE, long_stalls, was_bottleneck, was_held_up
 from swarmproof.judge.checks.delivery.lateness import large_lateness
 from swarmproof.judge.checks.delivery.sizing import UTILIZATION
 from swarmproof.judge.stall_discount import possible_timeouts
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.offered import TASKS
-from swarmproof.records.run.load_info import CrossCheck, LoadInfo, Unanswered
+from swarmproof.records.run.load_info import LoadInfo, Unanswered
 from swarmproof.records.run.progress import ProgressLine
 from swarmproof.report.json_values import mapping
 from swarmproof.report.numbers import count, in_words, some
@@ -79,7 +80,7 @@ def generator_lines(load: dict[str, Any]) -> list[str]:
     lines += [
         f"{feed.file} ran out after {some(feed.rows, 'row')}; further reads got no data" for feed in info.used_up_feeds
     ]
-    lines.append(cross_check(info.little.to_json()) if info.little else "")
+    lines.append(cross_check_text(info.little) if info.little else "")
     lines.append(lost_text(load))
     lines.append(info.generator_advice or "")
     return [line for line in lines if line]
@@ -173,29 +174,6 @@ def unanswered_text(unanswered: Any) -> str:
     were = "one request was" if number == 1 else f"{count(number)} requests were"
     longest = in_words(waiting.longest_s)
     return f"{were} unanswered when the users were stopped, after up to {longest}"
-
-
-def cross_check(little: Any) -> str:
-    """Say whether the measured times fill the users' time (Little's law), given `load.little`; "" if unchecked.
-
-    A user waits for a reply or thinks; with `--depth` each of its requests in flight counts as one.
-    """
-    law = CrossCheck.from_json(mapping(little))
-    found, expected = law.found, law.lanes
-    if found is None:
-        return ""
-    what = "users waiting or thinking" if law.think_ms else "requests in flight"
-    text = f"{_about(found)} {what}, {_about(expected)} expected"
-    match law.holds:
-        case True:
-            return f"cross-check passed: {text}"
-        case False:
-            return f"cross-check FAILED: {text}; some of the users' time is unaccounted for; use more workers"
-    return f"the run was too short for a cross-check: {text}"
-
-
-def _about(number: float) -> str:
-    return count(round(number)) if number >= 100 else f"{number:.3g}"
 
 
 def clock_text(load: dict[str, Any]) -> str:

@@ -28,6 +28,7 @@ from swarmproof.core.redaction import redact
 from swarmproof.faults.schedule import FaultSpec
 from swarmproof.load.startup.script_output import HOST_MARK
 from swarmproof.records.histories.resource_notes import SEARCH_VARIABLE
+from swarmproof.records.junit_file import requested_junit_file
 from swarmproof.records.periods import show_s
 from swarmproof.records.run_directory import (
     PLAN_TOML,
@@ -39,7 +40,6 @@ from swarmproof.records.run_directory import (
 )
 from swarmproof.records.storage.replacing import EARLIER
 from swarmproof.report.junit import render_single_case
-from swarmproof.report.junit_file import requested_junit_file
 from swarmproof.report.numbers import some
 from swarmproof.report.result import headline_of
 from swarmproof.report.text.printer import Printer

@@ -1,1 +1,1 @@
-"""Views of a run in progress that need no web UI: progress lines, Prometheus metrics and the memory forecast."""
+"""The Prometheus metrics, which need no web UI, and what they share with the pages."""

@@ -31,6 +31,7 @@ from swarmproof.load.control.environment_state import SCHEDULER
 from swarmproof.load.locust_adapter.environment.parts import app_of
 from swarmproof.load.options.own import is_planned, own_option
 from swarmproof.load.process.measuring.generator_health import Health
+from swarmproof.load.process.output.metrics_options import metrics_port
 from swarmproof.load.web_guard.origins import guarded, metrics_problem
 from swarmproof.records.marks import as_of_now
 from swarmproof.records.measurements.breakers import BREAKER_FILES, read_breakers
@@ -62,7 +63,6 @@ from swarmproof.report.metric_families import (
 from swarmproof.report.published.error_kinds import error_kind
 from swarmproof.report.stored_verdict import StoredVerdict
 from swarmproof.targets.runtime.ending import handling
-from swarmproof.web.monitoring.metrics_options import metrics_port
 from swarmproof.web.monitoring.page_work import in_slices
 from swarmproof.web.monitoring.run_files import RunFiles
 

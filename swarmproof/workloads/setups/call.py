@@ -9,11 +9,11 @@ from gevent import GreenletExit
 
 from swarmproof.core.message import ProblemError
 from swarmproof.core.script_objects import attribute_of
-from swarmproof.load.feeds.errors import FeedUsedUp
 from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.load.rehearsal.journal import script_lines
 from swarmproof.load.rehearsal.variables import script_frames
 from swarmproof.load.script.exchanges import RawExchange
+from swarmproof.load.script.feed_errors import FeedUsedUp
 from swarmproof.load.script.observers import observing
 from swarmproof.load.setups.registry import SETUPS, SetupError
 from swarmproof.records.examples.exchange import safe_line

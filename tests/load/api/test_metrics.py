@@ -26,7 +26,7 @@ from swarmproof.report.topics.metrics import metric_series, metric_table
 
 @pytest.fixture
 def api(monkeypatch: pytest.MonkeyPatch) -> Any:
-    from swarmproof.load.process.conclusion import claims
+    from swarmproof.load.process.verdicts import claims
 
     monkeypatch.setattr(claims, "records_every_test", claims.records_every_test)  # the import sets it
     monkeypatch.setattr(recorder, "metrics", MetricRecorder())

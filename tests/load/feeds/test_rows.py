@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 
 from swarmproof import Feed
 from swarmproof.core.redaction import redact
-from swarmproof.load.feeds.errors import FeedError, FeedUsedUp
+from swarmproof.load.script.feed_errors import FeedError, FeedUsedUp
 
 ROWS = [{"user": "Jörg", "city": "Köln, Süd"}, {"user": "ann", "city": "Oslo"}]
 PLAIN = 'user,city\nJörg,"Köln, Süd"\nann,Oslo\n'

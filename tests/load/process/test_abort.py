@@ -5,10 +5,10 @@ import pytest
 
 from swarmproof.load.control.abort_thresholds import Watch
 from swarmproof.load.control.ramps import level_at
+from swarmproof.load.control.shared_slices import Slices
 from swarmproof.load.process.abort_checks import AbortChecks
 from swarmproof.records.measurements.latency import LatencyRecorder, LatencyStore
 from swarmproof.records.rates import parse_stages, rate_at
-from swarmproof.web.monitoring.page_work import Slices
 
 S = 10**9
 

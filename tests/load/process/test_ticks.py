@@ -10,12 +10,12 @@ import pytest
 from gevent import socket
 from locust.env import Environment
 
-from swarmproof.load import time_slices
+from swarmproof.load.control import time_slices
+from swarmproof.load.control.time_slices import in_turns
 from swarmproof.load.process.measuring.user_records import Loading
 from swarmproof.load.process.processes.base import AFTER_THE_SECOND_S, RunExtension
 from swarmproof.load.process.processes.master import Commander
 from swarmproof.load.process.processes.run_records import RunRecords
-from swarmproof.load.time_slices import in_turns
 from swarmproof.load.tracking.recorder import recorder
 
 DEADLINE_S = 20

@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
+from swarmproof.load.control.time_slices import at_once
 from swarmproof.load.process.measuring.available_memory import available_bytes
 from swarmproof.load.process.measuring.memory_forecast import MemoryForecast
-from swarmproof.load.time_slices import at_once
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.operations import OperationLog
 from swarmproof.records.run_directory import RunDirectory

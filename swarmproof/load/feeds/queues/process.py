@@ -19,7 +19,6 @@ from locust.runners import STATE_CLEANUP, MasterRunner, WorkerRunner
 from swarmproof.load.control.queue_state import QUEUES, QueueCounts
 from swarmproof.load.feeds.batches import Item
 from swarmproof.load.feeds.courier import COURIER
-from swarmproof.load.feeds.errors import FeedError
 from swarmproof.load.feeds.queues import messages
 from swarmproof.load.feeds.queues.asker import NoRow
 from swarmproof.load.feeds.queues.ending import SETTLE_S, Idle
@@ -30,6 +29,7 @@ from swarmproof.load.feeds.queues.waits import Waits
 from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.runtime.internal_errors import attempt
+from swarmproof.load.script.feed_errors import FeedError
 from swarmproof.load.setups.registry import SETUPS
 
 logger = logging.getLogger(__name__)

@@ -5,11 +5,11 @@ from typing import Any, Final, Self
 
 from gevent import GreenletExit
 
-from swarmproof.load.feeds.errors import FeedError, FeedTimeout, FeedUsedUp
 from swarmproof.load.feeds.queues.asker import NoRow
 from swarmproof.load.feeds.queues.process import PROCESS
 from swarmproof.load.feeds.queues.rows import decode, encode, hide_secrets
 from swarmproof.load.scheduling.timing.row_waits import RowWait
+from swarmproof.load.script.feed_errors import FeedError, FeedTimeout, FeedUsedUp
 
 #: Each queue has a line in the result, and the process visits all of them for each row.
 MAX_QUEUES: Final = 100

@@ -6,7 +6,7 @@ from typing import Any, Final
 
 from swarmproof.core.redaction.names import is_secret, is_secret_column
 from swarmproof.core.redaction.shared_logins import remember_login
-from swarmproof.load.feeds.errors import FeedError
+from swarmproof.load.script.feed_errors import FeedError
 from swarmproof.records.storage.values import MAX_DEPTH
 
 #: A row must fit into one of Locust's messages without holding up the heartbeats.

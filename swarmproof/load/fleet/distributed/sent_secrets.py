@@ -23,10 +23,10 @@ from locust.runners import STATE_MISSING, MasterRunner, Runner, WorkerRunner
 from swarmproof.core.redaction.sent.collector import SENT, Publish
 from swarmproof.core.redaction.sent.digests import DIGEST_BYTES, MAX_DIGESTS
 from swarmproof.core.redaction.sent.folder import ALWAYS_NS, FOLDER_VARIABLE, RELAY_VARIABLE, DigestFile
+from swarmproof.load.control.time_slices import PAUSE_S, at_once
 from swarmproof.load.locust_adapter.attempts.sockets import wrap_writes
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.options.run_settings import RunSettings
-from swarmproof.load.time_slices import PAUSE_S, at_once
 
 _MESSAGE: Final = "swarmproof_sent_secrets"
 #: Larger batches are cheaper to search, but a log line waits this long before it can be quoted.

@@ -9,6 +9,7 @@ from swarmproof.core.network.grpc_codes import is_standard_read
 from swarmproof.core.script_objects import attribute_of
 from swarmproof.core.units import NS_PER_MS
 from swarmproof.load.locust_adapter.frames import caught_by_locust
+from swarmproof.load.locust_adapter.http_clients.session_calls import note_report
 from swarmproof.load.tracking.call_log import CallLog, current_log, log_for, split_url
 from swarmproof.load.tracking.call_outcomes import GRPC, CallKind, CallOutcome, ScriptDecision
 from swarmproof.load.tracking.recorder import Recorded
@@ -60,10 +61,3 @@ def _add(log: CallLog, method: str, name: str, sent_ns: int, status: object, *, 
         call.answer = ServerAnswer.REPLY
         log.end(call, Delivery.ANSWERED)
     return call
-
-
-def note_report(call: CallOutcome, *, has_failed: bool) -> None:
-    """Note the event of an attempt. Clients fail every 4xx by themselves, which is no decision of the script."""
-    call.is_reported = True
-    if has_failed and call.answer is ServerAnswer.REPLY and call.decision is None:
-        call.decision = ScriptDecision.FAILED

@@ -5,7 +5,6 @@ import inspect
 from collections.abc import Callable
 from typing import Any, Final
 
-from swarmproof.load.locust_adapter.attempts.request_events import note_report
 from swarmproof.load.locust_adapter.http_clients.caught_responses import script_result
 from swarmproof.load.locust_adapter.patches import Function
 from swarmproof.load.tracking.call_log import CallLog, current_log, log_for
@@ -107,3 +106,10 @@ def leave_observed(leave: Function, response: Any, raised: tuple[Any, Any, Any],
     finally:
         log.is_reporting, log.is_covered = before
         note_report(call, has_failed=failure() is not None)
+
+
+def note_report(call: CallOutcome, *, has_failed: bool) -> None:
+    """Note the event of an attempt. Clients fail every 4xx by themselves, which is no decision of the script."""
+    call.is_reported = True
+    if has_failed and call.answer is ServerAnswer.REPLY and call.decision is None:
+        call.decision = ScriptDecision.FAILED

@@ -12,7 +12,7 @@ from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.measurements.histogram import Histogram
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.load_info import CrossCheck, LoadInfo
-lazy from swarmproof.report.topics.generator import cross_check
+lazy from swarmproof.judge.checks.delivery.cross_check import cross_check_text
 
 if TYPE_CHECKING:
     from locust.env import Environment
@@ -114,7 +114,7 @@ class LittlesLaw:
             think_ms=round(think_ms, 6),
             seconds=round(seconds, 3),
         )
-        return LoadInfo(little=little | CrossCheck(text=cross_check(little.to_json()))).to_json()
+        return LoadInfo(little=little | CrossCheck(text=cross_check_text(little))).to_json()
 
 
 def applies(environment: Environment, rate: str) -> bool:

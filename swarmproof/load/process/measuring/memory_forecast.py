@@ -20,11 +20,11 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.affected import WITH_HISTORY
 from swarmproof.load.control.environment_state import COMMANDER
 from swarmproof.load.control.planned_times import stages_s
+from swarmproof.load.control.time_slices import in_turns
 from swarmproof.load.locust_adapter.environment.parts import options_of
 from swarmproof.load.options.own import is_planned
 from swarmproof.load.process.measuring.available_memory import available_bytes
 from swarmproof.load.startup.script_output import announce_warning
-from swarmproof.load.time_slices import in_turns
 from swarmproof.records.histories.events import invoked_workloads
 from swarmproof.records.histories.operations import OURS, HistoryError, invoked_keys
 from swarmproof.records.run_directory import RunDirectory

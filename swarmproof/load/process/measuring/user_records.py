@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from gevent import getcurrent
 
+from swarmproof.load.control.time_slices import at_once
 from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.options.own import is_planned, own_option
@@ -21,7 +22,6 @@ from swarmproof.load.script.pending_checks import running_greenlets
 from swarmproof.load.script.slow_examples import prepare_slow_examples, start_watches, take_slow_examples
 from swarmproof.load.script.split_times import SplitTimes
 from swarmproof.load.script.user_census import UserCensus
-from swarmproof.load.time_slices import at_once
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.load.tracking.user_life import life_of
 from swarmproof.records.measurements.latency import Delta

@@ -15,7 +15,7 @@ from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.output import filter_errors
 from swarmproof.load.locust_adapter.parsers import secret_names, secret_spellings
 from swarmproof.load.locust_adapter.runtime.logs import redact_streams
-from swarmproof.load.process.preparation.library_use import is_extended
+from swarmproof.load.process.library_use import is_extended
 from swarmproof.load.setups.registry import SETUPS
 
 #: The newest parser: it knows which options the locustfile declares with `is_secret=True`.

@@ -12,9 +12,9 @@ from swarmproof.load.locust_adapter.environment.parts import available_classes, 
 from swarmproof.load.locust_adapter.tags import unknown_tags
 from swarmproof.load.locust_adapter.task_lists import why_task_hides_method
 from swarmproof.load.options.own import is_planned, own_option
-from swarmproof.load.process.conclusion.claims import needs_verdict
 from swarmproof.load.process.preparation.unused_loads import why_load_is_unused
 from swarmproof.load.process.processes.attached import EXTENSION
+from swarmproof.load.process.verdicts.claims import needs_verdict
 from swarmproof.load.startup.selector_check import why_selector_is_unmatched
 from swarmproof.load.startup.settings import ERROR_PREFIX
 from swarmproof.load.startup.target_options import why_options_misfit

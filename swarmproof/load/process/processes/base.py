@@ -20,7 +20,7 @@ from locust.exception import RPCError
 from locust.runners import WorkerRunner
 
 from swarmproof.load.control.pauses import take_pauses_now
-from swarmproof.load.control.stop_from_task import StopFromTask
+from swarmproof.load.control.time_slices import at_once, in_turns
 from swarmproof.load.locust_adapter.connections.stock_clients import wrap_connections
 from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.http_clients.in_flight import cancel_remaining
@@ -28,9 +28,10 @@ from swarmproof.load.locust_adapter.listeners import listeners_of, prepend_liste
 from swarmproof.load.locust_adapter.runners import send_report
 from swarmproof.load.locust_adapter.runtime.internal_errors import attempt, guarded
 from swarmproof.load.options.run_settings import RunSettings
-from swarmproof.load.process.conclusion.claims import needs_records
 from swarmproof.load.process.measuring.measured_period import set_listeners_apart
 from swarmproof.load.process.measuring.user_records import Loading
+from swarmproof.load.process.processes.stop_from_task import StopFromTask
+from swarmproof.load.process.verdicts.claims import needs_records
 from swarmproof.load.script.background_errors import background_errors
 from swarmproof.load.script.blocked_users import BlockedUsers
 from swarmproof.load.script.listener_errors import listener_errors
@@ -39,7 +40,6 @@ from swarmproof.load.script.pending_checks import PendingChecks
 from swarmproof.load.script.script_endings import note_iterations, watch_logged_errors
 from swarmproof.load.script.script_exceptions import watch_user_code
 from swarmproof.load.script.script_exit import script_exit
-from swarmproof.load.time_slices import at_once, in_turns
 from swarmproof.load.tracking.internal_errors import internal_errors
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.clock import read_clock

@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Any
 import gevent
 
 from swarmproof.load.options.own import is_planned
-from swarmproof.load.process.conclusion.locust_exit import fail_on_wrong_replies
-from swarmproof.load.process.conclusion.verdict import Verdicts
 from swarmproof.load.process.final_reading import FinalReadPhase, begin_final_reads
 from swarmproof.load.process.output.invocation import store_invocation
+from swarmproof.load.process.verdicts.locust_exit import fail_on_wrong_replies
+from swarmproof.load.process.verdicts.verdict import Verdicts
 from swarmproof.load.script.script_exit import exit_status, script_exit
 from swarmproof.records.integrity.file_list import RECORDS_JSON, write_file_list
 from swarmproof.records.measurements.latency import LatencyStore

@@ -5,11 +5,11 @@
 
 import logging
 import time
-from collections.abc import Iterator
-from contextlib import nullcontext, suppress
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 import gevent
 from locust.env import Environment
@@ -31,8 +31,8 @@ from swarmproof.load.locust_adapter.run_time import RunTimer, end_test, handle_s
 from swarmproof.load.locust_adapter.runners import master_of
 from swarmproof.load.options import thresholds
 from swarmproof.load.options.own import is_planned, own_name, own_option
-from swarmproof.load.process.conclusion.claims import needs_records
 from swarmproof.load.process.measuring.generator_health import Health
+from swarmproof.load.process.output.metrics_options import are_metrics_wanted
 from swarmproof.load.process.processes.base import RunExtension
 from swarmproof.load.process.processes.conclusion import Conclusion
 from swarmproof.load.process.processes.error_reports import ErrorReports
@@ -40,6 +40,7 @@ from swarmproof.load.process.processes.run_records import RunRecords
 from swarmproof.load.process.processes.setup_phase import SetupPhase
 from swarmproof.load.process.processes.shutdown import Shutdown
 from swarmproof.load.process.processes.statistics_reset import StatisticsReset
+from swarmproof.load.process.verdicts.claims import needs_records
 from swarmproof.load.setups.registry import SETUPS
 from swarmproof.load.startup import labels, tolerances
 from swarmproof.load.startup.run_directory import RunHome, mark
@@ -49,16 +50,17 @@ from swarmproof.records.measurements.offered import Offered
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.run_info import RunInfo, read_run_info, update_run_info
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
-from swarmproof.web.monitoring.metrics_options import are_metrics_wanted
+lazy from swarmproof.core.features import FEATURES
 lazy from swarmproof.load.control.abort_thresholds import Watch
 lazy from swarmproof.load.process.abort_checks import AbortChecks
-lazy from swarmproof.report.pages.locust_sections import locust_sections
-lazy from swarmproof.web.monitoring.metrics import serve
-
-if TYPE_CHECKING:
-    from swarmproof.web.monitoring.metrics import MetricsServer
 
 logger = logging.getLogger("swarmproof.fleet")
+
+
+class MetricsPort(Protocol):
+    """The port of `--metrics-port`, which `swarmproof.web.monitoring.metrics` serves."""
+
+    def ending(self, run: RunDirectory | None, exit_code: int | None) -> AbstractContextManager[None]: ...
 
 
 class Commander(RunExtension):
@@ -90,9 +92,9 @@ class Commander(RunExtension):
             runner_of(environment).register_message(USERS_START, self._on_worker_users_start)
             WORKER_FILES.listen(master_of(environment))
             make_room_for(getattr(environment.parsed_options, "expect_workers", 0))
-        self._metrics: MetricsServer | None = None
+        self._metrics: MetricsPort | None = None
         if are_metrics_wanted(environment):
-            self._metrics = serve(self)
+            self._metrics = FEATURES["metrics"](self)
 
     def listen(self) -> None:
         super().listen()
@@ -196,8 +198,9 @@ class Commander(RunExtension):
 
     def html_sections(self, theme: str) -> str:
         """Return our sections of Locust's HTML report."""
+        render: Callable[[LatencyStore, RunDirectory | None, str], str] = FEATURES["locust-sections"]
         with self._conclusion.publishing_progress(self.run):
-            return locust_sections(self.store.measured(), self.run, theme)
+            return render(self.store.measured(), self.run, theme)
 
     # The start of a test.
 

@@ -26,6 +26,7 @@ from swarmproof.load.process.output.load_info import describe_load, evidence_of,
 from swarmproof.load.process.output.queue_counts import queue_counts
 from swarmproof.load.process.processes.load_end import LoadEnd
 from swarmproof.load.process.processes.worker_reports import WorkerReports
+from swarmproof.load.script.request_errors import request_errors
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.breakdown.split import SplitWriter
 from swarmproof.records.clock import read_clock
@@ -34,12 +35,11 @@ from swarmproof.records.exports import missing_exports_warning, write_tables
 from swarmproof.records.loads.profile import LoadGroup, LoadProfile
 from swarmproof.records.measurements.latency import Delta, LatencyStore
 from swarmproof.records.measurements.offered import Offered
-from swarmproof.records.run.load_info import LoadInfo, RequestError, UsedUpFeed
+from swarmproof.records.run.load_info import LoadInfo, UsedUpFeed
 from swarmproof.records.run.progress import ProgressWriter
 from swarmproof.records.run.run_info import RunInfo, read_run_info, update_load_info, update_run_info
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.records.step_progress import publishing
-from swarmproof.report.topics.failures import errors_of
 
 logger = logging.getLogger("swarmproof.fleet")
 
@@ -229,7 +229,7 @@ class RunRecords:
             aborted=self.ending.aborted,
             fast_requests_would_help=fast_requests.would_help(environment),
             used_up_feeds=[UsedUpFeed.from_json(one) for one in feeds],
-            errors=[RequestError.from_json(one) for one in errors_of(runner_of(environment))],
+            errors=request_errors(runner_of(environment)),
         )
         for entries in (
             self.health.facts(),

@@ -13,15 +13,15 @@ from locust.runners import STATE_RUNNING, STATE_SPAWNING
 from swarmproof.core.redaction import redact_data
 from swarmproof.load.fleet.distributed import loopback_targets
 from swarmproof.load.locust_adapter.environment.parts import runner_of
-from swarmproof.load.process.conclusion.verdict import stream_of
 from swarmproof.load.process.processes.conclusion import Conclusion
 from swarmproof.load.process.processes.run_records import RunRecords
+from swarmproof.load.process.verdicts.verdict import stream_of
 from swarmproof.load.script.background_errors import background_errors
 from swarmproof.load.script.pending_checks import PendingChecks
 from swarmproof.load.script.script_exit import script_exit
 from swarmproof.load.tracking.internal_errors import internal_errors
 from swarmproof.targets.runtime.ending import handling
-lazy from swarmproof.load.process.conclusion.summary import print_summary
+lazy from swarmproof.core.features import FEATURES
 
 logger = logging.getLogger("swarmproof.fleet")
 
@@ -115,4 +115,5 @@ class Shutdown:
         if self._conclusion.verdicts.is_due:
             self._conclusion.verdicts.print_report()
         elif records.run and prints_summary:
+            print_summary = FEATURES["locust-summary"]
             print_summary(records.run, records.recorded().measured(), stream_of(self._environment.parsed_options))

@@ -25,11 +25,11 @@ from swarmproof.load.locust_adapter.run_time import before_first_users
 from swarmproof.load.locust_adapter.runners import send_report, worker_of
 from swarmproof.load.locust_adapter.users import set_port
 from swarmproof.load.options.own import is_planned, own_option
-from swarmproof.load.process.conclusion.claims import needs_records
 from swarmproof.load.process.measuring.generator_health import ProcessHealth
 from swarmproof.load.process.measuring.user_records import Loading
 from swarmproof.load.process.processes.base import RunExtension
 from swarmproof.load.process.processes.error_reports import send_to_master
+from swarmproof.load.process.verdicts.claims import needs_records
 from swarmproof.load.script.script_exit import exit_status, script_exit
 from swarmproof.load.startup.run_directory import is_same_directory
 from swarmproof.load.tracking.recorder import recorder

@@ -9,9 +9,9 @@ from locust.env import Environment
 
 from swarmproof import Feed, FeedTimeout, FeedUsedUp
 from swarmproof.core.redaction import redact
-from swarmproof.load.feeds.errors import FeedError
 from swarmproof.load.feeds.queues import queue, rows
 from swarmproof.load.feeds.queues.process import ProcessQueues
+from swarmproof.load.script.feed_errors import FeedError
 
 SECRET = "zebra-crossing-42"
 CYCLE: list[object] = []

@@ -18,7 +18,6 @@ from locust.exception import StopUser
 
 import swarmproof
 from swarmproof.client.tasks import Tasks
-from swarmproof.load.feeds.errors import FeedUsedUp
 from swarmproof.load.locust_adapter.task_lists import (
     why_endless,
     why_no_visits,
@@ -29,6 +28,7 @@ from swarmproof.load.locust_adapter.task_starts import schedule_tasks, take_late
 from swarmproof.load.locust_adapter.users import STOPPING, set_state, set_task_set
 from swarmproof.load.locust_adapter.visits.slots import new_user
 from swarmproof.load.scheduling.timing.pace import Pace
+from swarmproof.load.script.feed_errors import FeedUsedUp
 from swarmproof.load.tracking.scheduled_tasks import GreenletSchedule
 from swarmproof.records.loads.load import LoadError
 from swarmproof.records.loads.profile import TASKS

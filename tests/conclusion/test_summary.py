@@ -15,7 +15,7 @@ from swarmproof.records.run_directory import RunDirectory
 from tests.locustfiles.runs import free_port
 from tests.support.processes import ROOT
 
-SCENARIO = Path(__file__).with_name("clockwork.py")
+SCENARIO = ROOT / "tests/load/process/clockwork.py"
 
 
 def run_locust(folder: Path, *options: str) -> subprocess.CompletedProcess[str]:

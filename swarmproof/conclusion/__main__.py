@@ -1,4 +1,4 @@
-"""`python -P -m swarmproof.load.process.conclusion RUN` concludes a run, once it has read a line from standard input.
+"""`python -P -m swarmproof.conclusion RUN` concludes a run, once it has read a line from standard input.
 
 It does not import Locust, so nothing is patched.
 """

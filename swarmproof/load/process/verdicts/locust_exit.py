@@ -6,7 +6,7 @@ from locust import log
 from locust.env import Environment
 
 from swarmproof.load.locust_adapter.environment.parts import options_of, runner_of
-from swarmproof.load.process.conclusion.claims import has_claims
+from swarmproof.load.process.verdicts.claims import has_claims
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.violations import INFORMATIONAL, read_violations
 from swarmproof.records.run.load_info import LocustExit

@@ -11,7 +11,7 @@ from typing import Final
 
 from swarmproof.core.exit_codes import EXIT_VALID, worst
 from swarmproof.records.run_directory import JUNIT_XML, RunDirectory, write_atomically
-lazy from swarmproof.report.junit import render_single_case
+lazy from swarmproof.core.features import FEATURES
 
 # Not a key of run.json, whose texts are redacted.
 _REQUEST: Final = ".junit-xml"
@@ -33,7 +33,7 @@ def requested_junit_file(run: RunDirectory) -> Path | None:
 def mark_unfinished(path: Path) -> None:
     """Replace an earlier result at `path` with an error, which remains if the run is killed."""
     with contextlib.suppress(OSError):  # the conclusion reports it
-        write_atomically(path, render_single_case("run", "unknown", "the run did not finish"))
+        write_atomically(path, FEATURES["junit-case"]("run", "unknown", "the run did not finish"))
 
 
 class WorstTest:

@@ -15,16 +15,16 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TextIO
 from swarmproof.core.exit_codes import BY_SEVERITY, EXIT_HARNESS, EXIT_UNKNOWN, worst
 from swarmproof.load.locust_adapter.runners import forget_unhandled_exception
 from swarmproof.load.options.own import is_planned, own_option
-from swarmproof.load.process.conclusion.claims import needs_verdict
-from swarmproof.load.process.conclusion.locust_exit import locust_exit
+from swarmproof.load.process.verdicts.claims import needs_verdict
+from swarmproof.load.process.verdicts.locust_exit import locust_exit
 from swarmproof.load.script.script_exit import exit_status
 from swarmproof.load.tracking.internal_errors import internal_errors
+from swarmproof.records.junit_file import WorstTest, mark_unfinished, request_junit_file
 from swarmproof.records.marks import live_marks
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.load_info import LoadInfo, process_exit_code
 from swarmproof.records.run.run_info import update_load_info
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
-from swarmproof.report.junit_file import WorstTest, mark_unfinished, request_junit_file
 from swarmproof.targets.runtime.lost_output import write_or_drop
 from swarmproof.targets.runtime.own_python import own_environment, own_program
 
@@ -154,7 +154,7 @@ class Verdicts:
 
 
 def _start_child(run: RunDirectory) -> subprocess.Popen[bytes]:
-    command = own_program(__package__, str(run.path))
+    command = own_program("swarmproof.conclusion", str(run.path))
     return subprocess.Popen(command, env=os.environ | own_environment(), stdin=subprocess.PIPE, stdout=subprocess.PIPE)
 
 

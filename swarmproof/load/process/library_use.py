@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING
 from swarmproof.load.control import fast_requests
 from swarmproof.load.locust_adapter.startup import runs_locustfile
 from swarmproof.load.options.own import has_own_options
-from swarmproof.load.process.conclusion.claims import asks_for_records
+from swarmproof.load.process.verdicts.claims import asks_for_records
 from swarmproof.load.setups.registry import SETUPS
 
 if TYPE_CHECKING:

@@ -1,1 +1,0 @@
-"""The end of a run: thresholds, the verdict and the exit code."""
