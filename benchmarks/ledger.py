@@ -35,8 +35,8 @@ from swarmproof.records.histories.operations import INFO, OK
 from swarmproof.records.integrity.file_list import write_file_list
 from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory
+from swarmproof.report.ledgers import ledgers_of
 from swarmproof.report.stored_verdict import StoredVerdict
-from swarmproof.report.topics.ledgers import ledgers_of
 
 BUDGET_CPU_S, VALUES_BUDGET_CPU_S, BUDGET_MB = 10, 15, 1000
 WORKERS, CLIENTS, FAULTS = 4, 100, 10

@@ -15,12 +15,12 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.causes.slowest import example_text
 from swarmproof.report.causes.split import split_lines, split_text
 from swarmproof.report.contents import Contents
+from swarmproof.report.failures import failures_of
+from swarmproof.report.terminal import printable
 from swarmproof.report.text.closing import load_test_lines
 from swarmproof.report.text.lines import failed_lines, labelled, load_lines, reply_lines
-from swarmproof.report.text.terminal import printable
 from swarmproof.report.topics.breakdown import console_tables
 from swarmproof.report.topics.breakers import breaker_lines
-from swarmproof.report.topics.failures import failures_of
 from swarmproof.report.topics.metrics import metric_lines
 from swarmproof.report.topics.table import console_table
 from swarmproof.targets.runtime.lost_output import write_or_drop

@@ -4,14 +4,14 @@ import math
 from dataclasses import dataclass
 from typing import Final, NoReturn
 
-#: Next steps name this command where the records show no cause. `report.topics.next_steps` adds its arguments.
+#: Next steps name this command where the records show no cause. `report.advice.next_steps` adds its arguments.
 TRY: Final = "`swarmproof try`"
 SEE_REQUESTS: Final = f"run {TRY} to see each request with its reply or error"
 SEE_READS: Final = f"run {TRY} to see what the readers and invariants get"
 LOWER_LOAD: Final = "lower the load with a rate (--rate or Load) or fewer users, or raise the server's limits"
 #: For failures that may need the load or a fault, so that a single user would not repeat them.
 SEE_EXAMPLES: Final = "see the examples of the failures in the report"
-#: `report.topics.next_steps` replaces these words with a path, if the run has such a log.
+#: `report.advice.next_steps` replaces these words with a path, if the run has such a log.
 SERVER_LOG: Final = "the server's log"
 #: `report.causes.slowest` puts one of these requests in its place, if the run has kept one.
 LOOK_UP_SLOW: Final = f"look up those requests in {SERVER_LOG}"

@@ -35,6 +35,6 @@ def lasting_s(time_s: float) -> str:
 
 
 def mark_outage(at_s: float) -> str:
-    """Return the step that marks an outage, never later than its start. `report.topics.next_steps` adds `--run`."""
+    """Return the step that marks an outage, never later than its start. `report.advice.next_steps` adds `--run`."""
     command = f'swarmproof mark "outage" --at {max(math.floor(10 * at_s), 0) / 10:.1f}'
     return f"if somebody caused the outage, as by a failover, run `{command}` to judge it as a fault"

@@ -51,11 +51,11 @@ from swarmproof.records.storage.formats import check_run_formats
 from swarmproof.records.storage.salvage import SalvagedRun
 from swarmproof.report.changes.table import ChangeTable, change_table
 from swarmproof.report.elections.measuring import Election, measure_elections
+from swarmproof.report.failures import Failure, failures_of
 from swarmproof.report.json_values import mapping
 from swarmproof.report.numbers import count, times_of
 from swarmproof.report.result import Result, result_of
 from swarmproof.report.stored_verdict import Counterexample, StoredVerdict
-from swarmproof.report.topics.failures import Failure, failures_of
 lazy from swarmproof.judge.case import Case
 lazy from swarmproof.judge.judging import verdict_of
 lazy from swarmproof.judge.outages.costs import summary_of

@@ -21,7 +21,6 @@ from swarmproof.records.breakdown.table import MAX_STAGES, Breakdown
 from swarmproof.records.run_directory import write_atomically
 from swarmproof.report.causes.split import split_of
 from swarmproof.report.changes.cells import Grid, grid_of
-from swarmproof.report.changes.queries import QueriesView, queries_view
 from swarmproof.report.comparison.compared_metrics import metric_rows
 from swarmproof.report.comparison.comparing import HONESTY, Comparison
 from swarmproof.report.comparison.figures import beside_baseline, shown_figure
@@ -29,14 +28,15 @@ from swarmproof.report.comparison.gate import FAILED, KEPT, UNKNOWN, Outcome, re
 from swarmproof.report.comparison.several_text import pair_rows
 from swarmproof.report.contents import Contents
 from swarmproof.report.elections.measuring import Election
-from swarmproof.report.elections.tables import BRIEF_ELECTIONS, election_table, worst
+from swarmproof.report.ledgers import EDIT_COLUMNS, LEDGER_COLUMNS, edit_rows, ledger_rows
 from swarmproof.report.published.lines import Line, answer_lines, detail_lines, public
+from swarmproof.report.terminal import printable
 from swarmproof.report.text.closing import LABEL_WIDTH
-from swarmproof.report.text.terminal import printable
 from swarmproof.report.topics.breakdown import NO_CLASSES, class_table, stage_table
+from swarmproof.report.topics.elections import BRIEF_ELECTIONS, election_table, worst
 from swarmproof.report.topics.generator import lateness_text
-from swarmproof.report.topics.ledgers import EDIT_COLUMNS, LEDGER_COLUMNS, edit_rows, ledger_rows
 from swarmproof.report.topics.metrics import left_out, metric_table, selected
+from swarmproof.report.topics.queries import QueriesView, queries_view
 from swarmproof.report.topics.races import RACE_COLUMNS, Race, races_of
 from swarmproof.report.topics.table import percentile_table
 from swarmproof.report.wording import encodable

@@ -13,7 +13,7 @@ from swarmproof.core.quick_imports import without_collections
 
 #: Parts of the conclusion, so that no single import takes long.
 _MODULES: Final = (
-    *("swarmproof.judge.judging", "swarmproof.report.summary", "swarmproof.report.pages.page"),
+    *("swarmproof.judge.judging", "swarmproof.report.summary", "swarmproof.report.templating"),
     *("swarmproof.report.pages.html", "swarmproof.report.conclusion", "plotly.offline"),
 )
 #: The templates that every report needs.
@@ -31,5 +31,5 @@ def preload_conclusion(is_idle: Callable[[], bool]) -> None:
             if name in _MODULES:
                 import_module(name)
             else:
-                import_module("swarmproof.report.pages.page").TEMPLATES.get_template(name)
+                import_module("swarmproof.report.templating").TEMPLATES.get_template(name)
         gc.freeze()  # later collections, including that at exit, skip all this

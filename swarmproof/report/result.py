@@ -14,9 +14,9 @@ from swarmproof.judge.verdict import INVALID, UNKNOWN
 from swarmproof.records.run import old_texts
 from swarmproof.records.run.load_info import LocustExit, process_exit_code
 from swarmproof.records.run.service_kinds import EXIT
+from swarmproof.report.ledgers import follower_losses, undeleted_objects
 from swarmproof.report.numbers import count
 from swarmproof.report.stored_verdict import StoredObservation, StoredVerdict
-from swarmproof.report.topics.ledgers import follower_losses, undeleted_objects
 
 #: By exit code: the headline, and the verdict whose colour it has.
 _HEADLINES: Final[dict[int | None, tuple[str, str]]] = {

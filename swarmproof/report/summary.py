@@ -39,17 +39,18 @@ from swarmproof.judge.verdict import NOTHING_CLAIMED
 from swarmproof.records.run.load_kinds import MACHINE_FAILURE
 from swarmproof.records.run.observations import DAMAGED_RECORDS
 from swarmproof.records.run.phases import DEADLINE, FAULTS
+from swarmproof.report.advice.next_steps import completed, steps_of
+from swarmproof.report.advice.suggestions import suggestion
 from swarmproof.report.causes.slowest import limit_example_text
 from swarmproof.report.causes.split import split_text
 from swarmproof.report.contents import Contents
+from swarmproof.report.ledgers import caught_up_text
 from swarmproof.report.numbers import some
 from swarmproof.report.result import Result
 from swarmproof.report.topics.clients import clients_text, reply_checks_text
 from swarmproof.report.topics.generator import keeping_up_text
-from swarmproof.report.topics.ledgers import caught_up_text
 from swarmproof.report.topics.load_account import connections_summary, load_summary
 from swarmproof.report.topics.losses import kept_text, known_counts, losses_by_check
-from swarmproof.report.topics.next_steps import completed, steps_of
 from swarmproof.report.topics.recovery import (
     describe_users,
     elections_text,
@@ -61,7 +62,6 @@ from swarmproof.report.topics.recovery import (
     users_of,
 )
 from swarmproof.report.topics.remarks import Remark, remarks_of
-from swarmproof.report.topics.suggestions import suggestion
 from swarmproof.report.topics.waiting import waiting_of, waiting_text
 
 LABELS: Final = {REPLIES: "clients", DATA: "lost", RECOVERY: "recovery", LIMITS: "limits", TEST: "test"}

@@ -11,8 +11,9 @@ from swarmproof.judge.outages.detection import IN_FLIGHT_S
 from swarmproof.judge.outages.recovery import FaultRecovery, Imprecision, RecoveryTime, length_text, seconds_text
 from swarmproof.records.run.faults import FaultRecord, Leadership
 from swarmproof.records.run.leadership import Leader
+from swarmproof.report.failures import cut
+from swarmproof.report.names import node
 from swarmproof.report.stored_verdict import ExampleOperation
-from swarmproof.report.topics.failures import cut
 
 if TYPE_CHECKING:
     from swarmproof.report.contents import Contents
@@ -33,13 +34,6 @@ _IMPRECISIONS: Final[dict[str, str]] = {
 def encodable(text: str) -> str:
     """Without lone surrogates, which a server's JSON may hold and no file or terminal can."""
     return text.encode("utf-8", "replace").decode("utf-8")
-
-
-def node(name: Any) -> str:
-    """``n1`` for 1 and for "n1"; "" for none."""
-    if name is None or name == "":
-        return ""
-    return f"n{name}" if isinstance(name, int) else str(name)
 
 
 def what_happened(fault: FaultRecord, at_s: float) -> str:

@@ -19,10 +19,10 @@ from swarmproof.core.listing import and_more
 from swarmproof.core.redaction import redact
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.phases import BASELINE, CurrentPhase
+from swarmproof.report.names import short_name, with_short_names
 from swarmproof.report.numbers import count, duration, rate, some
-from swarmproof.report.text.names import short_name, with_short_names
+from swarmproof.report.terminal import printable
 from swarmproof.report.text.printer import Printer
-from swarmproof.report.text.terminal import printable
 from swarmproof.report.topics.generator import backlog_text
 from swarmproof.targets.cluster import ClusterTarget
 

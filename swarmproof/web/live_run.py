@@ -39,10 +39,10 @@ from swarmproof.records.run_directory import (
 )
 from swarmproof.report import summary
 from swarmproof.report.contents import Contents
+from swarmproof.report.failures import Failure, failures_from
 from swarmproof.report.json_values import mapping, objects
 from swarmproof.report.pages.locust_tables import outages_by_fault
 from swarmproof.report.stored_verdict import StoredVerdict
-from swarmproof.report.topics.failures import Failure, failures_from
 from swarmproof.report.topics.table import names_with_total
 from swarmproof.report.topics.waiting import load_period
 from swarmproof.targets.runtime.control import ControlError, Reply, ask

@@ -37,7 +37,7 @@ from swarmproof.records.run import old_texts
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run_directory import REPORT_HTML
 from swarmproof.report.pages.locust_sections import locust_sections, tables_html
-from swarmproof.report.pages.page import TEMPLATES, render
+from swarmproof.report.templating import TEMPLATES, render
 from swarmproof.report.topics.examples import examples_view, within_reach
 from swarmproof.report.topics.services import fault_logs
 from swarmproof.targets.runtime.control import ControlError

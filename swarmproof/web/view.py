@@ -13,8 +13,8 @@ from swarmproof.records.measurements.metrics import BUILT_IN
 from swarmproof.records.measurements.violations import INFORMATIONAL
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import REPORT_HTML
+from swarmproof.report.failures import failure_rows
 from swarmproof.report.pages.locust_tables import bounds_of, figures_of, is_pending
-from swarmproof.report.topics.failures import failure_rows
 from swarmproof.report.topics.generator import backlog_text
 from swarmproof.report.topics.metrics import left_out, metric_table, selected
 from swarmproof.report.topics.services import service_series

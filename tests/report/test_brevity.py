@@ -20,10 +20,10 @@ from swarmproof.records.run.existing_clusters import REMOVE, ExistingCluster, wr
 from swarmproof.records.run.load_info import RequestError
 from swarmproof.records.run.service_kinds import EXIT, FAILED_HARNESS
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.report.failures import failures_by_cause
 from swarmproof.report.text.closing import WIDTH
 from swarmproof.report.text.printer import Printer, targets_table
 from swarmproof.report.topics.clients import clients_text
-from swarmproof.report.topics.failures import failures_by_cause
 from swarmproof.report.topics.recovery import elections_text, recovery_text
 from swarmproof.report.topics.table import MAX_ROWS
 from swarmproof.supervisor.reads.read_back import print_preflight

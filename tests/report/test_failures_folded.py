@@ -10,8 +10,7 @@ from locust.exception import CatchResponseError
 from locust.stats import StatsError
 
 from swarmproof.load.script.request_errors import KEPT_CHARS, KEPT_TEXTS, request_errors
-from swarmproof.report.text.terminal import printable
-from swarmproof.report.topics.failures import (
+from swarmproof.report.failures import (
     MOST_CHARS,
     MOST_ROWS,
     Failure,
@@ -20,6 +19,7 @@ from swarmproof.report.topics.failures import (
     failures_of,
     folded,
 )
+from swarmproof.report.terminal import printable
 
 
 def texts(*failures: Failure) -> dict[str, int]:

@@ -16,12 +16,12 @@ from swarmproof.records.prometheus import Answer, Answers, Series, write_answers
 from swarmproof.records.run.leadership import Leader
 from swarmproof.records.run.phases import PHASES, phases_between
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report.changes.queries import queries_view
 from swarmproof.report.contents import Contents, read_contents
 from swarmproof.report.pages import html
 from swarmproof.report.pages.run_timeline import run_timeline, write_lanes
 from swarmproof.report.stored_verdict import StoredCheck, StoredVerdict
 from swarmproof.report.summary import summary_of
+from swarmproof.report.topics.queries import queries_view
 from swarmproof.report.topics.remarks import Remark
 from tests.judge.synthetic import MS, S, fault, simulate, write_run
 from tests.report.made import render_html

@@ -15,8 +15,8 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report import write_html
 from swarmproof.report.contents import read_contents
 from swarmproof.report.pages.html import reproduction
-from swarmproof.report.pages.page import element
 from swarmproof.report.summary import summary_of
+from swarmproof.report.templating import element
 from swarmproof.report.text.console import report_lines
 from swarmproof.report.topics.generator import arrivals_text, generator_lines
 from tests.report import made

@@ -4,7 +4,7 @@ import pytest
 
 from swarmproof.records.examples.exchange import Exchange
 from swarmproof.records.examples.stored import Example
-from swarmproof.report.topics.failures import failure_rows, failures_of
+from swarmproof.report.failures import failure_rows, failures_of
 
 
 @pytest.mark.parametrize(

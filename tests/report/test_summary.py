@@ -17,6 +17,7 @@ from swarmproof.judge.verdict import Check, Examined, Verdict
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.report.advice.suggestions import suggestion
 from swarmproof.report.contents import Contents, read_contents
 from swarmproof.report.junit import render_junit
 from swarmproof.report.markdown import run_markdown
@@ -26,7 +27,6 @@ from swarmproof.report.text.closing import WIDTH, summary_lines
 from swarmproof.report.text.console import answer_lines, detail_lines, report_lines
 from swarmproof.report.text.printer import Printer
 from swarmproof.report.topics.clients import clients_text
-from swarmproof.report.topics.suggestions import suggestion
 from swarmproof.supervisor.api.from_records import result
 from tests.judge.outages.test_reconnects import CALL, Session
 from tests.support.console import LABELS, answers_in

@@ -11,8 +11,9 @@ from swarmproof.judge.outages.figures import DELAYED_US
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR
 from swarmproof.records.measurements.histogram import Histogram
 from swarmproof.report.changes.samples import Sample
-from swarmproof.report.comparison.variation import SURE_Z
 
+#: Two-sided one percent of the normal distribution.
+SURE_Z: Final = 2.576
 #: Times and rates that differ by a smaller factor are alike.
 FACTOR: Final = 1.5
 #: A median that rose by less is a minor change, and none at all below `STALL_FACTOR`.

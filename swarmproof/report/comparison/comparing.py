@@ -14,10 +14,10 @@ from swarmproof.report.comparison.load_settings import NOT_SET, Setting, load_se
 from swarmproof.report.comparison.variation import difference
 from swarmproof.report.contents import Contents, start_time
 from swarmproof.report.json_values import is_number
+from swarmproof.report.ledgers import compared_ledgers
 from swarmproof.report.published.lines import main_reason, public
 from swarmproof.report.published.problems import unmet_limits
 from swarmproof.report.stored_verdict import StoredCheck, by_name
-from swarmproof.report.topics.ledgers import compared_ledgers
 from swarmproof.report.topics.load_account import class_schedules
 
 #: Percentiles that are compared, and the share of 100 that each is.

@@ -15,10 +15,11 @@ from typing import Final
 
 from swarmproof.judge.limit_language.statistics import FAIL_RATIO, Statistic
 from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.report.changes.detection import SURE_Z
 from swarmproof.report.comparison.change import FAILED, KEPT, UNKNOWN, Change, NameOutcome, Outcome
 from swarmproof.report.comparison.figures import beside_baseline, counted_outcomes, shown_figure, whole_figure
 from swarmproof.report.comparison.significance import Scores, excess_z, score_z, share_scores
-from swarmproof.report.comparison.variation import LEAST_STRETCHES, SURE_Z
+from swarmproof.report.comparison.variation import LEAST_STRETCHES
 from swarmproof.report.numbers import count, some
 
 #: Outcomes of a name that is not compared: it has too few requests in a run, or none in the base.

@@ -25,6 +25,7 @@ from swarmproof.judge.limit_language.phases import seconds_with_requests
 from swarmproof.judge.limit_language.statistics import Statistic
 from swarmproof.judge.outages.recovery import SECONDS
 from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.report.changes.detection import SURE_Z
 from swarmproof.report.comparison.change import FAILED, KEPT, UNKNOWN, Change, GateError, Outcome
 from swarmproof.report.comparison.compared_metrics import are_alike, metric_stretches
 from swarmproof.report.comparison.figures import (
@@ -36,7 +37,7 @@ from swarmproof.report.comparison.figures import (
     shown_figure,
     whole_figure,
 )
-from swarmproof.report.comparison.variation import LEAST_STRETCH_S, LEAST_STRETCHES, MOST_STRETCHES, SURE_Z, rank_z
+from swarmproof.report.comparison.variation import LEAST_STRETCH_S, LEAST_STRETCHES, MOST_STRETCHES, rank_z
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
 

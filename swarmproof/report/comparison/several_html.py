@@ -12,8 +12,8 @@ from swarmproof.report.comparison.several_text import pair_rows, spread_of, tren
 from swarmproof.report.comparison.trend_of_runs import Trend
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import duration, in_words, rate
-from swarmproof.report.pages.page import element, render, svg
 from swarmproof.report.pages.series import curve_of
+from swarmproof.report.templating import element, render, svg
 
 _WIDTH: Final = 900
 _HEIGHT: Final = 230

@@ -13,14 +13,13 @@ from typing import Final
 
 from swarmproof.judge.limit_language.statistics import least_samples
 from swarmproof.records.measurements.latency import RESPONSE, LatencyStore
+from swarmproof.report.changes.detection import SURE_Z
 
 #: Stretches that a run is cut into: the more of them, the finer the test; below the least it could never be sure.
 MOST_STRETCHES: Final = 12
 LEAST_STRETCHES: Final = 5
 #: A stretch is no shorter than this: histograms are kept by the second.
 LEAST_STRETCH_S: Final = 2
-#: Two-sided one percent of the normal distribution.
-SURE_Z: Final = 2.576
 
 HIGHER: Final = "higher"
 LOWER: Final = "lower"

@@ -9,7 +9,7 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.records.run.faults import FaultRecord, Leadership
 from swarmproof.records.run.leadership import Leader
 from swarmproof.records.run.run_info import RunInfo
-from swarmproof.report.wording import node
+from swarmproof.report.names import node
 
 #: Later than any request, and within 64 bits.
 FOREVER_NS: Final = 1 << 62

@@ -8,7 +8,7 @@ from swarmproof.records.run.progress import ProgressLine
 from swarmproof.records.run.run_info import FinalRead, TargetInfo
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
-from swarmproof.report.pages.page import render
+from swarmproof.report.templating import render
 from swarmproof.report.text.lines import generator_texts
 
 #: More changes of state than this say nothing more to a reader.

@@ -15,9 +15,9 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.contents import Contents
 from swarmproof.report.hops.figures import Period
 from swarmproof.report.hops.placing import Point, Size, place
-from swarmproof.report.pages.page import render
 from swarmproof.report.pages.series import zero_of
 from swarmproof.report.summary import Summary
+from swarmproof.report.templating import render
 from swarmproof.report.topics.hops import COLUMNS, HopMap, hop_map, hop_series, why_no_hops
 from swarmproof.report.topics.waiting import caller_name, fault_periods, load_period, unconfirmed_periods
 

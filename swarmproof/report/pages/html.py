@@ -18,16 +18,14 @@ from swarmproof.records.service.interruptions import InterruptionKind
 from swarmproof.report.causes.slowest import slowest_view
 from swarmproof.report.causes.split import split_of
 from swarmproof.report.changes.cells import grid_of
-from swarmproof.report.changes.queries import queries_view
-from swarmproof.report.changes.whole_run import whole_run_grid
 from swarmproof.report.contents import Contents, read_contents, start_time
-from swarmproof.report.elections.tables import BRIEF_ELECTIONS, election_table, worst
+from swarmproof.report.failures import failure_rows
+from swarmproof.report.ledgers import delay_series, ledger_section
 from swarmproof.report.numbers import count, some, utc_time
 from swarmproof.report.pages.health_section import breaker_section, generator_section, targets_section
 from swarmproof.report.pages.hop_map import hop_section
 from swarmproof.report.pages.key_history import key_history
 from swarmproof.report.pages.outage_section import faults_section
-from swarmproof.report.pages.page import render
 from swarmproof.report.pages.run_timeline import clock_at_zero, run_timeline
 from swarmproof.report.pages.series import (
     percentile_curves,
@@ -39,17 +37,19 @@ from swarmproof.report.pages.transaction_cycle import transaction_cycle
 from swarmproof.report.pages.violation_section import violation_sections
 from swarmproof.report.stored_verdict import Coverage, StoredObservation
 from swarmproof.report.summary import QUESTIONS, summary_of
+from swarmproof.report.templating import render
 from swarmproof.report.topics.breakdown import NO_CLASSES, class_table, stage_table
 from swarmproof.report.topics.commands import repeat_command, repeat_notes
+from swarmproof.report.topics.elections import BRIEF_ELECTIONS, election_table, worst
 from swarmproof.report.topics.examples import examples_view, within_reach
-from swarmproof.report.topics.failures import failure_rows
 from swarmproof.report.topics.generator import lateness_text
-from swarmproof.report.topics.ledgers import delay_series, ledger_section
 from swarmproof.report.topics.load_account import account_tables, user_series
 from swarmproof.report.topics.metrics import metric_series, metric_table
+from swarmproof.report.topics.queries import queries_view
 from swarmproof.report.topics.races import RACE_COLUMNS, race_of, races_of
 from swarmproof.report.topics.services import service_series, services_section
 from swarmproof.report.topics.table import names_with_total, percentile_table, sent_late
+from swarmproof.report.topics.whole_run import whole_run_grid
 from swarmproof.report.wording import operation_line, operation_times
 
 _COLOURS = {"valid": "valid", "invalid": "invalid", "unknown": "unknown", "missed": "unknown"}

@@ -15,8 +15,8 @@ from swarmproof.judge.order.lineage import Lineage
 from swarmproof.judge.order.linearizability import Limits, check
 from swarmproof.records.histories.operations import HistoryError, Operation, read_operations
 from swarmproof.report.contents import BROKEN, Contents
-from swarmproof.report.pages.page import element, render, svg
 from swarmproof.report.stored_verdict import Counterexample
+from swarmproof.report.templating import element, render, svg
 
 #: Around the counterexample, on both sides: as much as it lasts, and no less than this.
 _LEAST_MARGIN_S: Final = 0.05

@@ -13,9 +13,9 @@ from swarmproof.records.run_directory import VERDICT_JSON, RunDirectory
 from swarmproof.report.contents import BROKEN, Contents
 from swarmproof.report.json_values import mapping
 from swarmproof.report.pages.locust_tables import Cell, Table, fault_table, outages_by_fault, percentile_tables
-from swarmproof.report.pages.page import render
 from swarmproof.report.result import result_of
 from swarmproof.report.stored_verdict import StoredVerdict
+from swarmproof.report.templating import render
 from swarmproof.report.topics.metrics import metric_table
 
 

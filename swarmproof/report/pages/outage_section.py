@@ -9,8 +9,8 @@ from swarmproof.judge.outages.recovery import SECONDS, WORDS, bound_of, length_t
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count
-from swarmproof.report.pages.page import element, render, svg
 from swarmproof.report.stored_verdict import UnplannedOutage
+from swarmproof.report.templating import element, render, svg
 from swarmproof.report.topics.deploys import deploy_lines, deploy_timeline
 from swarmproof.report.topics.recovery import recovery_time, users_text
 from swarmproof.report.wording import fault_summary, recovery_of_fault

@@ -11,6 +11,8 @@ from swarmproof.judge.verdict import INVALID
 from swarmproof.records.run.faults import FaultRecord, are_all_spikes
 from swarmproof.records.run.phases import BASELINE, WORDS, Phase
 from swarmproof.report.contents import Contents
+from swarmproof.report.failures import cut
+from swarmproof.report.ledgers import VIOLATION_LABELS
 from swarmproof.report.numbers import count
 from swarmproof.report.pages.missed_limits import missed_limits
 from swarmproof.report.pages.outage_section import unplanned_outages
@@ -18,8 +20,6 @@ from swarmproof.report.pages.series import arrivals, fault_bands, leader_ribbon,
 from swarmproof.report.stored_verdict import StoredVerdict, WriteMark
 from swarmproof.report.topics.breakdown import stage_levels
 from swarmproof.report.topics.deploys import side_by_side_bands
-from swarmproof.report.topics.failures import cut
-from swarmproof.report.topics.ledgers import VIOLATION_LABELS
 
 _LOST: Final = "lost writes"
 _WRONG: Final = "wrong data"

@@ -24,8 +24,8 @@ from swarmproof.records.run.progress import ProgressLine
 from swarmproof.records.service.interruptions import InterruptionEnd, InterruptionKind
 from swarmproof.records.steps import tracked
 from swarmproof.report.contents import Contents
+from swarmproof.report.names import node
 from swarmproof.report.topics.recovery import users_of
-from swarmproof.report.wording import node
 
 #: More points than this on a time axis show nothing more; each point of a longer run covers several seconds.
 MAX_POINTS = 600

@@ -1,8 +1,8 @@
 """A counterexample as SVG: one bar per operation from call to return, and the fault as a line."""
 
-from swarmproof.report.pages.page import element, svg
+from swarmproof.report.failures import cut
 from swarmproof.report.stored_verdict import Counterexample, ExampleOperation
-from swarmproof.report.topics.failures import cut
+from swarmproof.report.templating import element, svg
 from swarmproof.report.wording import client_and_node, operation_line
 
 _WIDTH = 900

@@ -2,9 +2,9 @@
 
 from typing import Final
 
-from swarmproof.report.pages.page import element, svg
+from swarmproof.report.failures import cut
 from swarmproof.report.stored_verdict import Counterexample, ExampleOperation
-from swarmproof.report.topics.failures import cut
+from swarmproof.report.templating import element, svg
 from swarmproof.report.wording import client_and_node, operation_line, operation_times
 
 _WIDTH: Final = 900

@@ -6,7 +6,7 @@ from swarmproof.records.examples.exchange import safe_text
 from swarmproof.records.measurements.violations import INFORMATIONAL, Violation
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count
-from swarmproof.report.pages.page import render
+from swarmproof.report.templating import render
 
 _EXAMPLES: Final = 10
 _EXAMPLE_CHARS: Final = 200

@@ -14,15 +14,15 @@ from swarmproof.judge.questions import DATA, FAILING, MISSED, NOTED, RECOVERY, R
 from swarmproof.judge.verdict import NOTHING_CLAIMED
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.report.contents import Contents
+from swarmproof.report.failures import MOST_ROWS, request_failures
 from swarmproof.report.hops.advice import advice_for
+from swarmproof.report.ledgers import caught_up_text, ledger_lines
 from swarmproof.report.numbers import count, some
 from swarmproof.report.published.error_kinds import OTHER_ERROR, error_kind, status_kind
 from swarmproof.report.published.problems import Problem, limit_text, unmet_limits
 from swarmproof.report.result import Result
 from swarmproof.report.stored_verdict import StoredCheck, StoredVerdict
 from swarmproof.report.topics.clients import clients_text
-from swarmproof.report.topics.failures import MOST_ROWS, request_failures
-from swarmproof.report.topics.ledgers import caught_up_text, ledger_lines
 from swarmproof.report.topics.load_account import load_summary
 from swarmproof.report.topics.losses import kept_text, losses_by_check
 from swarmproof.report.topics.recovery import elections_text, recovery_text

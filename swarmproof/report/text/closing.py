@@ -10,9 +10,9 @@ from swarmproof.judge.kinds.spelling import QUOTED
 from swarmproof.records.run_directory import ORIGINALS_PREFIX
 from swarmproof.report.causes.split import split_text
 from swarmproof.report.contents import Contents
+from swarmproof.report.names import with_short_names
 from swarmproof.report.summary import Summary
 from swarmproof.report.text.lines import STYLE_OF_VERDICT, Line, generator_texts
-from swarmproof.report.text.names import with_short_names
 from swarmproof.report.topics.clients import clients_text
 from swarmproof.report.topics.generator import stalls_text
 from swarmproof.report.topics.load_account import load_summary

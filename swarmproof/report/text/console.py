@@ -14,9 +14,11 @@ from swarmproof.records.run_directory import REPORT_HTML, RunDirectory
 from swarmproof.report.causes.slowest import example_text, shown_examples
 from swarmproof.report.causes.split import split_lines
 from swarmproof.report.contents import Contents, read_contents
-from swarmproof.report.elections.tables import election_lines
+from swarmproof.report.ledgers import ledger_lines
+from swarmproof.report.names import with_short_names
 from swarmproof.report.numbers import some
 from swarmproof.report.summary import summary_of
+from swarmproof.report.terminal import printable
 from swarmproof.report.text.closing import summary_lines
 from swarmproof.report.text.lines import (
     Line,
@@ -32,12 +34,10 @@ from swarmproof.report.text.lines import (
     result_lines,
     threshold_lines,
 )
-from swarmproof.report.text.names import with_short_names
-from swarmproof.report.text.terminal import printable
 from swarmproof.report.topics.breakdown import console_tables
 from swarmproof.report.topics.breakers import breaker_lines
 from swarmproof.report.topics.deploys import deploy_lines
-from swarmproof.report.topics.ledgers import ledger_lines
+from swarmproof.report.topics.elections import election_lines
 from swarmproof.report.topics.load_account import account_lines
 from swarmproof.report.topics.metrics import metric_lines
 from swarmproof.report.topics.remarks import bad_redirects, kept_originals, other_pages

@@ -5,10 +5,10 @@ from typing import Any, Final
 
 from swarmproof.judge.outages.recovery import recovery_lines
 from swarmproof.records.measurements.violations import INFORMATIONAL
+from swarmproof.report.failures import Failure, failure_lines
 from swarmproof.report.numbers import count
 from swarmproof.report.result import Result
 from swarmproof.report.stored_verdict import Counterexample, StoredCheck, StoredVerdict
-from swarmproof.report.topics.failures import Failure, failure_lines
 from swarmproof.report.topics.generator import generator_lines
 from swarmproof.report.topics.races import finding_lines, races_of
 from swarmproof.report.wording import client_and_node, operation_line, operation_times

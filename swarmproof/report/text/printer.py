@@ -9,7 +9,7 @@ from rich.table import Table
 from rich.text import Text
 
 from swarmproof.core.redaction import redact, redact_known
-from swarmproof.report.text.terminal import printable_lines
+from swarmproof.report.terminal import printable_lines
 
 # Wide enough that a table never wraps in a pipe, where nobody sees a terminal's width.
 PIPE_WIDTH = 200

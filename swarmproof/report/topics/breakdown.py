@@ -8,8 +8,8 @@ from swarmproof.core.details import wants_details
 from swarmproof.core.listing import name_some
 from swarmproof.records.breakdown.figures import Figures
 from swarmproof.records.breakdown.table import USERS, Breakdown, StageRow
+from swarmproof.report.names import short_name
 from swarmproof.report.numbers import count, rate, some
-from swarmproof.report.text.names import short_name
 from swarmproof.report.topics.table import aligned, supported_table
 
 #: Without `--details`, each table has at most so many rows, so that the summary stays in view.

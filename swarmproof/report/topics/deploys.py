@@ -7,8 +7,8 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.records.run.deploys import MIGRATION, ROLLBACK, Deploy, Period, Phase
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.report.contents import Contents
-from swarmproof.report.pages.page import element, svg
-from swarmproof.report.topics.failures import cut
+from swarmproof.report.failures import cut
+from swarmproof.report.templating import element, svg
 
 _WIDTH, _LEFT, _RIGHT, _TOP, _ROW, _BAR = 900, 190, 24, 24, 24, 16
 _NAME_CHARS: Final = 22

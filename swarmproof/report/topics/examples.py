@@ -18,8 +18,8 @@ from swarmproof.records.run.faults import FaultPeriod, FaultRecord
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.service.interruptions import Interruption, InterruptionEnd, InterruptionKind
 from swarmproof.records.service.routes import route_of
+from swarmproof.report.failures import cut
 from swarmproof.report.numbers import duration
-from swarmproof.report.topics.failures import cut
 from swarmproof.report.topics.services import log_text
 
 _TITLE_CHARS: Final = 110

@@ -13,8 +13,8 @@ from swarmproof.records.measurements.offered import TASKS
 from swarmproof.records.run.load_info import LoadInfo, Unanswered
 from swarmproof.records.run.progress import ProgressLine
 from swarmproof.report.json_values import mapping
+from swarmproof.report.names import short_name
 from swarmproof.report.numbers import count, in_words, some
-from swarmproof.report.text.names import short_name
 
 #: How many of the seconds in which the generator was overloaded are listed.
 _SECONDS_NAMED = 5

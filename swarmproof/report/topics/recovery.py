@@ -21,15 +21,9 @@ from swarmproof.records.run.deploys import MIGRATION
 from swarmproof.records.run.faults import FaultPeriod, FaultRecord, are_all_spikes
 from swarmproof.records.service.interruptions import InterruptionKind
 from swarmproof.report.contents import Contents
+from swarmproof.report.names import node
 from swarmproof.report.numbers import count, some
-from swarmproof.report.wording import (
-    node,
-    recovered_words,
-    recovery_of_fault,
-    since_each_start,
-    what_happened,
-    why_imprecise,
-)
+from swarmproof.report.wording import recovered_words, recovery_of_fault, since_each_start, what_happened, why_imprecise
 
 #: A user's wait for a reply that never came is mentioned if it outlasted the recovery by this much.
 _LONG_WAIT_S: Final = 1.0

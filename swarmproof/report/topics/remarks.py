@@ -18,16 +18,16 @@ from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.service.redirect_counts import StepEnd
 from swarmproof.records.service.routes import shown_page
 from swarmproof.report.contents import Contents
-from swarmproof.report.numbers import count, some
-from swarmproof.report.result import Result
-from swarmproof.report.topics.clients import wrong_replies
-from swarmproof.report.topics.failures import (
+from swarmproof.report.failures import (
     cut,
     failures_by_cause,
     failures_of,
     replies_before_exceptions,
     with_replies,
 )
+from swarmproof.report.numbers import count, some
+from swarmproof.report.result import Result
+from swarmproof.report.topics.clients import wrong_replies
 from swarmproof.report.topics.load_account import classes_with_long_think_time
 
 #: So many findings of one kind are printed.

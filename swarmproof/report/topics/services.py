@@ -11,7 +11,7 @@ from swarmproof.records.run.resources import MAX_POINTS, ServiceUsage
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, rate
-from swarmproof.report.pages.page import render
+from swarmproof.report.templating import render
 
 #: Once a report holds this much log text, further faults only name their file.
 MAX_LOG_CHARS: Final = 3_000_000

@@ -9,8 +9,8 @@ from swarmproof.records.breakdown.figures import Figures
 from swarmproof.records.measurements.histogram import supports
 from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore, Summary
 from swarmproof.report.changes.detection import FACTOR, NOTICEABLE_US
+from swarmproof.report.names import short_name
 from swarmproof.report.numbers import count, rate, some, times_of
-from swarmproof.report.text.names import short_name
 from swarmproof.report.topics.generator import lateness_text
 
 COLUMNS: Final = (

@@ -18,10 +18,10 @@ from swarmproof.records.run_directory import REPORT_HTML
 from swarmproof.report.causes.slowest import slowest_records
 from swarmproof.report.causes.split import split_of
 from swarmproof.report.contents import Contents
+from swarmproof.report.ledgers import ledgers_of
 from swarmproof.report.pages.outage_section import unplanned_outages
 from swarmproof.report.stored_verdict import by_name
 from swarmproof.report.summary import summary_of
-from swarmproof.report.topics.ledgers import ledgers_of
 from swarmproof.report.topics.recovery import recovery_time
 from swarmproof.supervisor.api.result import (
     AnswerResult,

@@ -42,8 +42,8 @@ from swarmproof.records.storage.replacing import EARLIER
 from swarmproof.report.junit import render_single_case
 from swarmproof.report.numbers import some
 from swarmproof.report.result import headline_of
+from swarmproof.report.terminal import printable
 from swarmproof.report.text.printer import Printer
-from swarmproof.report.text.terminal import printable
 from swarmproof.supervisor.api.errors import RunError, RunTimeout
 from swarmproof.supervisor.api.runner import run_in_child
 from swarmproof.supervisor.plan.errors import PlanError

@@ -19,10 +19,10 @@ from swarmproof.records.run_directory import write_atomically
 from swarmproof.records.storage.formats import SUMMARY_FORMAT
 from swarmproof.report import markdown
 from swarmproof.report.numbers import count, in_words, some
-from swarmproof.report.pages.page import render
+from swarmproof.report.templating import render
+from swarmproof.report.terminal import printable, printable_lines
 from swarmproof.report.text.lines import STYLE_OF_VERDICT
 from swarmproof.report.text.printer import Printer
-from swarmproof.report.text.terminal import printable, printable_lines
 from swarmproof.supervisor.search.trial import Trial
 
 SUMMARY_HTML: Final = "summary.html"

@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from swarmproof.records.examples.folding import MAX_TEXTS_OF_NAME, FailureTexts
-from swarmproof.report.topics.failures import Failure, folded
+from swarmproof.report.failures import Failure, folded
 
 STATUSES = (400, 401, 403, 404, 409, 500, 502, 503)
 

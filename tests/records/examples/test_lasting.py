@@ -7,7 +7,7 @@ import pytest
 from swarmproof.records.examples.logs import read_example_logs
 from swarmproof.records.examples.stored import read_examples
 from swarmproof.records.run.run_info import read_run_info
-from swarmproof.report.topics.failures import failures_from
+from swarmproof.report.failures import failures_from
 from tests.support.real_runs import RealRun, count_in
 
 SERVER = """

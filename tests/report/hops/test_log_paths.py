@@ -7,7 +7,7 @@ from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds import LASTING_SLOWDOWN
 from swarmproof.judge.public_check import as_check
 from swarmproof.judge.verdict import INVALID, Verdict
-from swarmproof.report.topics.next_steps import completed
+from swarmproof.report.advice.next_steps import completed
 from tests.report.hops.sketches import calls, record_of
 from tests.report.test_summary import killed
 

@@ -5,11 +5,11 @@ import re
 import pytest
 
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.report.advice.next_steps import completed
 from swarmproof.report.contents import Contents
 from swarmproof.report.summary import Summary
 from swarmproof.report.text.closing import summary_lines
 from swarmproof.report.topics.commands import repeat_command
-from swarmproof.report.topics.next_steps import completed
 
 MAIN = {"name": "main", "seed": 1, "plan": {"target": [{"kind": "raft"}], "load": {"locustfile": "mixed"}}}
 PIN = {"secret_flags": ["--pin"]}

@@ -21,10 +21,10 @@ from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.report.contents import read_contents
 from swarmproof.report.elections import measuring
 from swarmproof.report.elections.periods import Until
-from swarmproof.report.elections.tables import BRIEF_ELECTIONS, election_lines, election_table
 from swarmproof.report.markdown import run_markdown
 from swarmproof.report.text.console import render_report
 from swarmproof.report.text.printer import Printer
+from swarmproof.report.topics.elections import BRIEF_ELECTIONS, election_lines, election_table
 from tests.judge.synthetic import MS, S, fault
 from tests.report.made import render_html
 

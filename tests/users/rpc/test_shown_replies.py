@@ -20,7 +20,7 @@ from swarmproof import (
 )
 from swarmproof.load.script.exchanges import RawExchange
 from swarmproof.records.examples.exchange import Exchange
-from swarmproof.report.topics.failures import with_replies
+from swarmproof.report.failures import with_replies
 from tests.load.in_process import in_process
 
 #: The server writes it with escapes.

@@ -7,7 +7,7 @@ from swarmproof.core.redaction import redact
 from swarmproof.judge.limit_language.limits import Limit
 from swarmproof.records.measurements.offered import REQUESTS, TASKS
 from swarmproof.report.numbers import duration
-from swarmproof.report.pages.page import element, svg
+from swarmproof.report.templating import element, svg
 from swarmproof.supervisor.search.capacity.loads import per_second
 from swarmproof.supervisor.search.capacity.step import Step
 from swarmproof.supervisor.search.capacity.window import name_of

@@ -14,7 +14,7 @@ from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.core.redaction import redact, redact_data
 from swarmproof.judge.outages.ending import MIN_CLOSING_S
 from swarmproof.records.run_directory import write_atomically
-from swarmproof.report.text.terminal import printable
+from swarmproof.report.terminal import printable
 from swarmproof.supervisor.plan.errors import PlanError
 from swarmproof.supervisor.plan.redacted import format_without_secrets
 from swarmproof.supervisor.search.harness_errors import HarnessError

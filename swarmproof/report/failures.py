@@ -15,7 +15,7 @@ from swarmproof.records.examples.folding import Shapes
 from swarmproof.records.examples.selection import Words, words_of
 from swarmproof.records.examples.stored import Example
 from swarmproof.records.run.load_info import LoadInfo, RequestError, UserError
-from swarmproof.report.text.terminal import printable
+from swarmproof.report.terminal import printable
 
 #: So many reasons are told where people read; all of them stand in run.json.
 MOST_ROWS: Final = 20

@@ -1,7 +1,7 @@
-"""Shortens request names for the console. A request without `name=` has its whole URL as its name."""
+"""Names of nodes and requests as they are shown. A request without `name=` has its whole URL as its name."""
 
 from collections.abc import Iterable
-from typing import Final
+from typing import Any, Final
 
 #: With the figures beside it, a row of the table is then about as wide as the summary.
 NAME_CHARS: Final = 50
@@ -19,3 +19,10 @@ def with_short_names(text: str, names: Iterable[str]) -> str:
         if f"{{{name}" not in text:
             text = text.replace(name, short_name(name))
     return text
+
+
+def node(name: Any) -> str:
+    """``n1`` for 1 and for "n1"; "" for none."""
+    if name is None or name == "":
+        return ""
+    return f"n{name}" if isinstance(name, int) else str(name)

@@ -8,8 +8,8 @@ from swarmproof.core.listing import name_some
 from swarmproof.report.changes.cells import time_text
 from swarmproof.report.elections.measuring import Election, Figures
 from swarmproof.report.elections.periods import Until
+from swarmproof.report.names import short_name
 from swarmproof.report.numbers import count, some
-from swarmproof.report.text.names import short_name
 from swarmproof.report.topics.table import aligned
 
 #: Without `--details`, the console has so many tables, so that the summary stays in view.

@@ -24,9 +24,9 @@ from swarmproof.report.changes.sentences import most_slowed, slowdown_text
 from swarmproof.report.changes.subjects import Kind
 from swarmproof.report.changes.table import Row
 from swarmproof.report.contents import Contents
+from swarmproof.report.ledgers import backlogs_of
 from swarmproof.report.numbers import some
 from swarmproof.report.topics.generator import was_often_late
-from swarmproof.report.topics.ledgers import backlogs_of
 from swarmproof.report.topics.load_account import classes_with_long_think_time, failed_tasks, often_cut_tasks
 from swarmproof.report.topics.recovery import injected, recovery_time
 
