@@ -6,7 +6,8 @@ import ssl
 from collections.abc import Callable
 from contextlib import suppress
 from functools import cache
-from typing import Any
+from typing import Any, Final
+from weakref import WeakKeyDictionary
 
 from swarmproof.client.connections.transport import client_context
 from swarmproof.client.connections.trust import Trust
@@ -14,6 +15,9 @@ from swarmproof.client.connections.trust import Trust
 Factory = Callable[..., ssl.SSLContext]
 #: Returns the context for a connection that is verified, or for one that is not.
 Contexts = Callable[[bool], ssl.SSLContext]
+
+#: The mode of each context as its factory made it. Users may share a context, and each connection changes its mode.
+_OWN_MODES: Final[WeakKeyDictionary[ssl.SSLContext, ssl.VerifyMode]] = WeakKeyDictionary()
 
 
 def factory_of(user: Any) -> Factory:
@@ -70,7 +74,7 @@ class _FromFactory:
         context, factory, trust = self._context, self._factory, self._trust
         if context is None:
             context = self._context = factory(cafile=trust.authorities) if _takes_cafile(factory) else factory()
-            self._own_mode = context.verify_mode
+            self._own_mode = _OWN_MODES.setdefault(context, context.verify_mode)
         context.check_hostname = verifies
         context.verify_mode = ssl.CERT_REQUIRED if verifies else self._own_mode
         if not self._has_authorities and context.verify_mode != ssl.CERT_NONE:
