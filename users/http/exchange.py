@@ -7,6 +7,8 @@ that differs is read by the parser, judged, and is what is expected from then on
 
 import random
 from functools import lru_cache
+from socket import MSG_PEEK
+from time import monotonic_ns
 from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.client.connections.session import Session
@@ -17,14 +19,16 @@ from swarmproof.client.engine.state import Columns, Request
 from swarmproof.client.engine.stream import FIRST_TRIAL_REPLIES, StreamConnection
 from swarmproof.client.recording.failures import ConnectionLost, RequestFailure
 from swarmproof.client.recording.statistics import Tally
+from swarmproof.core.units import NS_PER_S
 from swarmproof.protocols.errors import RemoteProtocolError
-from swarmproof.protocols.http_parsing.heads import head_of
+from swarmproof.protocols.http_parsing.heads import Head, head_of
 from swarmproof.users.http.cookies import Cookies
 from swarmproof.users.http.fixed import Mix
-from swarmproof.users.http.ids import is_echoed, owner
-from swarmproof.users.http.messages.reader import Answer, HttpReader
+from swarmproof.users.http.ids import is_echoed, owner, trace_id
+from swarmproof.users.http.messages.reader import Answer, HttpReader, keep_alive_of
 from swarmproof.users.http.transport.connecting import connect
 from swarmproof.users.http.transport.connection import NotTaken
+from swarmproof.users.http.transport.idle_limit import BUSY_NS, idle_limit_of
 from swarmproof.users.http.transport.round_trips import REPEATABLE
 
 if TYPE_CHECKING:
@@ -56,13 +60,29 @@ def _drawn(weights: tuple[int, ...]) -> list[int]:
 class HttpFastPath(FastPath):
     """The requests of one mix."""
 
-    __slots__ = ("_appends", "_at", "_cookies", "_drawn", "_last", "_notes", "_plain", "forms", "shots")
+    __slots__ = (
+        "_appends",
+        "_at",
+        "_cookies",
+        "_drawn",
+        "_last",
+        "_notes",
+        "_plain",
+        "forms",
+        "head",
+        "is_repeatable",
+        "shots",
+    )
 
     mixes = True
 
     def __init__(self, columns: Columns, mix: Mix) -> None:
         super().__init__(columns)
         self.shots = [shot for shot, _ in mix]
+        #: Whether every request of the mix may be sent again.
+        self.is_repeatable = all(shot.template.method in REPEATABLE for shot in self.shots)
+        #: That of the latest response that was neither foretold nor read by a connection's parser.
+        self.head: Head | None = None
         self._drawn = _drawn(tuple(weight for _, weight in mix))
         self._at = random.randrange(len(self._drawn))
         self._plain = [b"" if shot.body.data or not shot.form.takes_number else shot.form.plain for shot in self.shots]
@@ -84,7 +104,10 @@ class HttpFastPath(FastPath):
             return
         digits = b"%016x" % request_id
         times = response.count(digits)
-        form = response.replace(b"%", b"%%").replace(digits, b"%016x") if times else response
+        form = response.replace(b"%", b"%%") if times else response
+        if tag := self.shots[place].form.trace_tag:  # both halves of a trace's id differ from request to request
+            form = form.replace(b"%032x" % trace_id(request_id, tag), b"%(trace)032x")
+        form = form.replace(digits, b"%(request)016x" if tag else b"%016x")
         self.forms[place] = form, times, body_bytes
         self._appends[place] = self.tally(place, body_bytes).appends
 
@@ -127,7 +150,11 @@ class HttpFastPath(FastPath):
         if form is None:
             return out, b""
         text, times, _ = form
-        return out, text % ((request_id,) * times) if times else text
+        if not times:
+            return out, text
+        if tag := shot.form.trace_tag:
+            return out, text % {b"trace": trace_id(request_id, tag), b"request": request_id}
+        return out, text % ((request_id,) * times)
 
     def notes(self, fd: int, count: int) -> list[Note]:
         return [(self._last[fd], self._ids[fd], _ALONE)] if count == 1 else self._notes[fd]
@@ -167,20 +194,25 @@ class HttpFastPath(FastPath):
 class HttpEngineConnection(StreamConnection):
     """One connection's requests. Responses have no ids to match them by, and come in order."""
 
-    __slots__ = ("_reader",)
+    __slots__ = ("_connect_ns", "_heard_ns", "_idle", "_reader")
 
     _fast_path: HttpFastPath
 
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
         self._fast_path = self._columns.fast_path_of(HttpFastPath, self.client.mix)
+        self._idle = idle_limit_of(self.endpoint.host, self.endpoint.port)
+        self._heard_ns = 0  # not kept up on the fast path, where a connection is never idle
+        self._connect_ns = 0  # at least one round trip
 
     def main_operation(self) -> str:
         return self._fast_path.shots[0].key
 
     def _dial(self, timeout_s: float) -> None:
         with dialling:
+            began_ns = monotonic_ns()
             sock, tls = connect(self.endpoint, self.client.terms, timeout_s)
+            self._connect_ns = monotonic_ns() - began_ns
             self._start(sock, tls, self.client.make_protocol_session())
 
     def _start(self, raw: _socket.socket, tls: TlsFilter | None, session: Session) -> None:
@@ -188,6 +220,41 @@ class HttpEngineConnection(StreamConnection):
         assert isinstance(session, HttpReader)
         self._reader = session
         session.pending = self._pending
+
+    # -- between requests ----------------------------------------------------------------------------------------
+
+    @property
+    def _is_idle(self) -> bool:
+        """Whether it waits for its next turn, after a response."""
+        if self.at_full_throttle or not (self.is_open and self._answered_call_ns):
+            return False
+        return not self.in_flight and self._reader.is_between
+
+    def _outgoing(self) -> bytes:
+        if not self._fast_path.is_repeatable and self.slots.ready and self._is_idle and self._is_stale():
+            return b""  # the slots stay ready
+        return super()._outgoing()
+
+    def _is_stale(self) -> bool:
+        """Whether the server has sent what the engine has yet to read, or is about to close. The latter drops it."""
+        idle_ns = monotonic_ns() - self._heard_ns
+        if idle_ns < BUSY_NS:
+            return False
+        try:
+            self.sock.recv(1, MSG_PEEK)
+        except BlockingIOError:
+            announced_s = self._reader.keep_alive_s() or keep_alive_of(self._fast_path.head)
+            if not self._idle.rules_out(self, idle_ns, announced_s * NS_PER_S, self._connect_ns):
+                return False
+            self.drop()
+        except OSError:
+            pass  # a reset, after which the socket reads as closed
+        return True
+
+    def on_eof(self) -> None:
+        if self._is_idle:
+            self._idle.note_close(monotonic_ns() - self._heard_ns)
+        super().on_eof()
 
     # -- the stream ----------------------------------------------------------------------------------------------
 
@@ -208,8 +275,11 @@ class HttpEngineConnection(StreamConnection):
         columns, fd = self._columns, self._fd
         if self._is_streaming and columns.sizes[fd] == 1 and not self._matched and data != columns.due[fd]:
             columns.due[fd] = b""  # it is not what the last one was: judged for itself (`take_unforetold`)
-        reader = self._reader
+        reader, was_idle = self._reader, self._is_idle
+        before_ns, self._heard_ns = self._heard_ns, monotonic_ns()
         out = super().receive(data)
+        if was_idle and not self.is_open:  # such as a 408
+            self._idle.note_close(self._heard_ns - before_ns)
         if self.is_open and reader is self._reader and reader.failure is not None:
             self._break(reader.failure)
         return out
@@ -227,6 +297,7 @@ class HttpEngineConnection(StreamConnection):
             return 0
         if head.closes or head.size < 0 or head.status < 200 or len(data) < end + head.size:
             return 0
+        self._fast_path.head = head
         answer = Answer(head, data[end : end + head.size], echoed)
         shot = self._fast_path.shots[place]
         if self.client.judge(shot, answer, request_id) is not None:

@@ -44,3 +44,24 @@ def test_repeated_responses_are_predicted_and_each_is_counted_once(depth: int, m
     assert learned == {0, 1}
     assert counted == 400
     assert sum(heard.bad.values()) == 1
+
+
+@pytest.mark.parametrize("header", ["X-Request-Id", "traceparent"])
+def test_an_echoed_id_is_predicted(header: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    class Visitor(FastHttpUser):
+        engine_mix = {"/": 1}  # noqa: RUF012
+        request_id_header = header
+
+    learned, learn = [], HttpFastPath.learn
+    monkeypatch.setattr(HttpFastPath, "learn", lambda *arguments: learned.append(learn(*arguments)))
+    with Scripted(b"") as server, in_process(Visitor, server.url, engine=True, timeout=60.0) as (user, heard):
+        server.on_head = lambda head: ok(b"100%", head.decode().splitlines()[-1])
+        running = gevent.spawn(user.run)
+        try:
+            with gevent.Timeout(30):
+                while len(server.heads) < 20:
+                    gevent.sleep(0.01)
+        finally:
+            running.kill()
+    assert all(header.encode() in head.splitlines()[-1] for head in server.heads)
+    assert (len(learned), heard.bad) == (1, {})

@@ -14,8 +14,10 @@ import gevent.monkey
 import gevent.ssl
 import pytest
 from gevent.server import StreamServer
+from locust import constant
 
 from swarmproof.users.http import FastHttpUser
+from swarmproof.users.http.fixed import FixedRequest
 from swarmproof.users.http.transport.idle_limit import idle_limit_of
 from tests.load.in_process import in_process
 from tests.support.certificates import make_certificates
@@ -149,3 +151,68 @@ def test_a_post_that_the_server_has_read_is_not_sent_again(idle_s):
         assert at.client.post("/crash").status_code == 0
         assert at.connection_of_post(idle_s) == 2
     assert at.server.log == [(1, "/"), (1, "/crash"), (2, "/")]
+
+
+class EngineScene(Scene):
+    """The engine sends one request at its start, and further ones only when it is told to."""
+
+    def idle(self, seconds):
+        self.connection._heard_ns -= int(seconds * 1e9)
+
+    @property
+    def connection(self):
+        return self.client.fixed.connection
+
+    def await_arrival(self):
+        poller = gevent.monkey.get_original("select", "poll")()
+        poller.register(self.connection.sock, select.POLLIN)
+        assert poller.poll(60_000)
+
+    def await_responses(self, count):
+        with gevent.Timeout(30):
+            while len(self.server.log) < count or (self.connection.is_open and self.connection.in_flight):
+                gevent.sleep(0.002)
+
+    def connection_of_post(self, after_s):
+        self.idle(after_s)
+        count = len(self.server.log) + 1
+        self.connection.go([(time.monotonic_ns(), None)])
+        self.await_responses(count)
+        return self.server.log[-1][0]
+
+
+@contextmanager
+def engine_scene(response=ok(b"fine"), method="POST"):  # noqa: B008
+    class Visitor(FastHttpUser):
+        engine_mix = {FixedRequest(method, "/"): 1}  # noqa: RUF012
+        wait_time = constant(LIMIT_S)
+
+    idle_limit_of.cache_clear()
+    server = Server(response)
+    server.start()
+    try:
+        with in_process(Visitor, f"http://127.0.0.1:{server.server_port}", engine=True) as (user, heard):
+            running, at = gevent.spawn(user.run), EngineScene(server, user, heard)
+            try:
+                at.await_responses(1)
+                yield at
+            finally:
+                running.kill()
+    finally:
+        server.stop(0)
+        gevent.sleep(0.01)
+    assert not heard.bad
+
+
+@pytest.mark.parametrize(("method", "connections"), [("POST", [1, 2, 2, 3]), ("GET", [1, 1, 1, 1])])
+def test_the_engine_keeps_a_post_away_from_the_announced_limit(method, connections):
+    with engine_scene(ok(b"fine", f"Keep-Alive: timeout={LIMIT_S}"), method) as at:
+        assert [at.connection_of_post(share * LIMIT_S) for share in (0.5, 0.99, 0.5, 1)] == connections
+
+
+@pytest.mark.parametrize("last_words", [b"", TIMED_OUT])
+def test_the_engine_learns_the_limit_from_a_close_that_costs_no_post(last_words):
+    with engine_scene() as at:
+        at.idle(LIMIT_S)
+        at.close(last_words)
+        assert [at.connection_of_post(share * LIMIT_S) for share in (0, 0.5, 0.99)] == [2, 2, 3]

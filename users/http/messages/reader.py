@@ -66,6 +66,12 @@ class Answer:
         self.stream = stream
 
 
+def keep_alive_of(head: Head | None) -> int:
+    """Return the seconds of the timeout in a response's `Keep-Alive`, or 0."""
+    found = None if head is None else _KEEP_ALIVE(head.raw)
+    return int(found[1]) if found else 0
+
+
 class HttpReader(Session):
     """Of one connection. `pending` is its map of requests under way."""
 
@@ -154,9 +160,7 @@ class HttpReader(Session):
 
     def keep_alive_s(self) -> int:
         """The timeout in the latest response's `Keep-Alive`, or 0."""
-        head = self._previous or self._unusual
-        found = None if head is None else _KEEP_ALIVE(head.raw)
-        return int(found[1]) if found else 0
+        return keep_alive_of(self._previous or self._unusual)
 
     def example(self, reply: Any) -> bytes:
         return reply if isinstance(reply, bytes) else example(reply)

@@ -30,7 +30,7 @@ from swarmproof.users.http.failures import Malformed
 from swarmproof.users.http.messages.reader import HttpCall, HttpReader
 from swarmproof.users.http.streams import Stream
 from swarmproof.users.http.transport.connecting import Terms, connect
-from swarmproof.users.http.transport.idle_limit import idle_limit_of, margin_ns
+from swarmproof.users.http.transport.idle_limit import BUSY_NS, idle_limit_of
 
 if TYPE_CHECKING:
     import _socket
@@ -39,8 +39,6 @@ if TYPE_CHECKING:
 _MAX_READS: Final = 16
 # What can precede the end of an idle connection: TLS tickets, a 408 in two parts, and TLS's own end.
 _MAX_IDLE_READS: Final = 5
-# A few rounds of the event loop at full throttle. Looking at the socket before each POST would cost a tenth of its CPU.
-_BUSY_NS: Final = 5_000_000
 
 
 class NotTaken(ConnectionLost):
@@ -118,7 +116,7 @@ class HttpConnection(Connection):
     def close_if_stale(self, is_repeatable: bool) -> None:
         """Before a request: close if the server has, or if it is about to and the request could not be sent again."""
         idle_ns = monotonic_ns() - self._heard_ns
-        if idle_ns < _BUSY_NS and self._is_kept:
+        if idle_ns < BUSY_NS and self._is_kept:
             return
         if not self.is_open or self._pending or (is_repeatable and idle_ns < IDLE_FROM_NS):
             return
@@ -129,14 +127,8 @@ class HttpConnection(Connection):
         self._is_kept = True  # or it is closed below, or by this request
         if (announced_ns := self._announced_ns) is None:
             announced_ns = self._announced_ns = self.session.keep_alive_s() * NS_PER_S
-        if announced_ns and idle_ns >= announced_ns - margin_ns(announced_ns, self._connect_ns):
+        if self._idle.rules_out(self, idle_ns, announced_ns, self._connect_ns):
             self.drop()
-        elif (seen_ns := self._idle.limit_ns) is not None:
-            early_ns = margin_ns(seen_ns, self._connect_ns)
-            if idle_ns >= seen_ns - early_ns:
-                self._readable.stop()
-                self._idle.test(self.event_loop, self.sock, max(seen_ns - idle_ns, 0) + early_ns)
-                self.drop()
 
     def _read_to_end(self) -> bool:
         """Read what the event loop has not come to yet. Returns whether the connection has ended."""
