@@ -54,14 +54,14 @@ from swarmproof.servers.arguments import (
     server_parser,
     size_bytes,
 )
-from swarmproof.servers.bugs.planting import add_bug_option, planted
 from swarmproof.servers.connection import OPEN, RECEIVED, RECEIVED_VIEW, Connection
 from swarmproof.servers.connection_group import ConnectionGroup, Limits
 from swarmproof.servers.log_lines import log
 from swarmproof.servers.metrics import ConnectionCollector, CounterSource, serve_metrics
+from swarmproof.servers.planting import add_bug_option, planted
 from swarmproof.servers.serving import Acceptor, listen, run, serve_until_stopped
 from swarmproof.servers.workers import Worker, serve_in_workers
-lazy from swarmproof.servers.bugs.envelope import BUGS
+lazy from swarmproof.servers.envelope_bugs import BUGS
 
 DEFAULT_PORT = 9000
 MAX_CLIENTS = 100

@@ -20,14 +20,14 @@ from swarmproof.servers.arguments import (
     add_metrics_port,
     server_parser,
 )
-from swarmproof.servers.bugs.planting import add_bug_option, planted
 from swarmproof.servers.connection import CLOSED, OPEN, RECEIVED_VIEW, Connection
 from swarmproof.servers.connection_group import ConnectionGroup, Limits
 from swarmproof.servers.log_lines import log
 from swarmproof.servers.metrics import ConnectionCollector, serve_metrics_port
+from swarmproof.servers.planting import add_bug_option, planted
 from swarmproof.servers.serving import Acceptor, listen, run, serve_until_stopped
 from swarmproof.servers.structures_state import Structures
-lazy from swarmproof.servers.bugs.structures import BUGS
+lazy from swarmproof.servers.structures_bugs import BUGS
 
 DEFAULT_PORT = 9600
 MAX_CLIENTS = 10_000

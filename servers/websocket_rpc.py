@@ -13,11 +13,11 @@ from pathlib import Path
 
 from swarmproof.protocols.rpc import Dispatcher, InvalidParams, RpcMethodError
 from swarmproof.protocols.websocket import Binary, Text
-from swarmproof.servers.bugs.planting import add_bug_option, planted
 from swarmproof.servers.log_lines import log
+from swarmproof.servers.planting import add_bug_option, planted
 from swarmproof.servers.serving import run
 from swarmproof.servers.websocket_serving import Refusal, WebSocketConnection, serve_websocket, websocket_parser
-lazy from swarmproof.servers.bugs.websocket_rpc import BUGS
+lazy from swarmproof.servers.websocket_rpc_bugs import BUGS
 
 DEFAULT_PORT = 8082
 UNSUPPORTED_DATA = 1003  # RFC 6455, 7.4.1: "an endpoint that understands only text data"

@@ -20,8 +20,8 @@ from swarmproof.servers.raft.peers import Membership, PeerConnection, PeerLink
 from swarmproof.servers.raft.state_machine import SnapshotUnreadable
 from swarmproof.servers.raft.types import CoreConfig, InvariantBroken
 from swarmproof.servers.serving import Acceptor, CannotServe, address_text, listen, run, serve_until_stopped
-lazy from swarmproof.servers.bugs.planting import planted
-lazy from swarmproof.servers.bugs.raft import BUGS
+lazy from swarmproof.servers.planting import planted
+lazy from swarmproof.servers.raft.bugs.table import BUGS
 
 # Every peer dials once; a few more for those that come back before their old connection is seen to be gone.
 MAX_PEER_CONNECTIONS = 64

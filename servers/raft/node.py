@@ -102,7 +102,7 @@ class _ConfirmedReads(NamedTuple):
 class RaftNode:
     """The shell around one Core. `links` are added before `start`."""
 
-    #: What it is made of; another class in one of these places makes another node (servers/bugs).
+    #: What it is made of; another class in one of these places makes another node (see `bugs`).
     core_class: ClassVar[type[Core]] = Core
     machine_class: ClassVar[type[KvStateMachine]] = KvStateMachine
     client_class: ClassVar[type[ClientConnection]] = ClientConnection

@@ -14,7 +14,7 @@ from swarmproof.servers.arguments import (
     seconds,
     server_parser,
 )
-from swarmproof.servers.bugs.planting import add_bug_option
+from swarmproof.servers.planting import add_bug_option
 from swarmproof.servers.serving import CannotServe
 
 DEFAULT_PORT = 9001  # client ports 9001, 9002, 9003 ...
@@ -61,7 +61,7 @@ class Arguments:
     request_timeout_s: float
     log_level: str
     disk_faults: Path | None  # None: the disk does what it does
-    bug: str | None = None  # servers/bugs
+    bug: str | None = None  # a name in `bugs.table`
 
     @property
     def tick_s(self) -> float:

@@ -24,7 +24,8 @@ from swarmproof.targets.cluster import ClusterMember
 from swarmproof.targets.disks import Names
 from swarmproof.targets.fuse.disk import Disk
 from swarmproof.targets.kv_client import KvUnavailable
-from swarmproof.targets.network.links import CLIENTS, PEERS, Network
+from swarmproof.targets.network.link_names import CLIENTS, PEERS
+from swarmproof.targets.network.links import Network
 from swarmproof.targets.originals import NotKept
 from swarmproof.targets.stores import systems
 lazy from swarmproof.faults.command_runner import Commands

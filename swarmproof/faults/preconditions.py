@@ -16,7 +16,8 @@ from swarmproof.faults.schedule import FaultMistake, FaultSpec
 from swarmproof.faults.selection import candidates, hit_by
 from swarmproof.targets.base import Target
 from swarmproof.targets.disks import JOURNAL, STRICT, Names
-from swarmproof.targets.network.links import CLIENTS, Network
+from swarmproof.targets.network.link_names import CLIENTS
+from swarmproof.targets.network.links import Network
 from swarmproof.targets.network.packet_toxics import PACKET_TOXICS
 from swarmproof.targets.network.packets import PacketNetwork
 from swarmproof.targets.runtime.errors import TargetError

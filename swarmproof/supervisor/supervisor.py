@@ -40,7 +40,8 @@ from swarmproof.supervisor.watch.sampler import Sampler
 from swarmproof.supervisor.watch.service_watch import ServiceWatch
 from swarmproof.targets.base import Context, Target
 from swarmproof.targets.cluster import ClusterTarget
-from swarmproof.targets.network.links import LinkControl, NetworkFactory, is_client_link
+from swarmproof.targets.network.link_names import is_client_link
+from swarmproof.targets.network.links import LinkControl, NetworkFactory
 from swarmproof.targets.runtime.control import ControlError, ControlServer, Reply, Request
 from swarmproof.targets.runtime.errors import TargetNotStarted
 from swarmproof.targets.runtime.guard import Guard

@@ -25,7 +25,8 @@ from swarmproof.targets.clocks import give_clocks
 from swarmproof.targets.disks import check_disk, put_on_disks, settle_disks
 from swarmproof.targets.kv_client import CALL_TIMEOUT_S, KvConnection, NodeConnection
 from swarmproof.targets.leader_watch import ClusterWatch, Leadership
-from swarmproof.targets.network.links import CLIENTS, OTHERS, PEERS, LinkPlan, link_name
+from swarmproof.targets.network.link_names import CLIENTS, OTHERS, PEERS, link_name
+from swarmproof.targets.network.links import LinkPlan
 from swarmproof.targets.runtime.errors import TargetNotReady, TargetNotStarted
 from swarmproof.targets.runtime.node import FailedProbe
 from swarmproof.targets.runtime.process import State

@@ -6,7 +6,8 @@ from functools import cache
 from typing import Final
 
 from swarmproof.targets.base import Member, Target
-from swarmproof.targets.network.links import CLIENTS, Network, link_name, service_link
+from swarmproof.targets.network.link_names import CLIENTS, link_name, service_link
+from swarmproof.targets.network.links import Network
 from swarmproof.targets.references import Referable
 
 _PORT: Final = re.compile(r"(?:^|(?<=[:=,]))\d+(?![\w.@])")

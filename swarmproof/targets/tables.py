@@ -23,7 +23,7 @@ from swarmproof.targets.base import Context, FaultUse, Target
 from swarmproof.targets.cluster import node_names
 from swarmproof.targets.disks import JOURNAL, Names
 from swarmproof.targets.disks import STRICT as STRICT_NAMES
-from swarmproof.targets.network.links import CLIENTS, PEERS
+from swarmproof.targets.network.link_names import CLIENTS, PEERS
 from swarmproof.targets.rollouts import Version
 from swarmproof.targets.runtime.home import with_home
 from swarmproof.targets.stores.systems import PEER_LINKS, SYSTEMS

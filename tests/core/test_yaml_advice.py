@@ -3,7 +3,7 @@
 import pytest
 
 from swarmproof.commands.new.api.documents.core_schema import load_yaml
-from swarmproof.systems.kubernetes.copying.documents import parse_documents
+from swarmproof.systems.kubernetes.sources.documents import parse_documents
 
 
 @pytest.mark.parametrize("read", [load_yaml, parse_documents])

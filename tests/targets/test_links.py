@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 
 from swarmproof.targets.base import LOOPBACK
-from swarmproof.targets.network.links import LinkControl, LinkPlan, link_name
+from swarmproof.targets.network.link_names import link_name
+from swarmproof.targets.network.links import LinkControl, LinkPlan
 from swarmproof.targets.runtime.errors import TargetError, TargetNotStarted
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.runtime.sockets.ports import free_ports, is_free

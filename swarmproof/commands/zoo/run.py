@@ -20,7 +20,7 @@ from swarmproof.supervisor.api.errors import RunError, RunTimeout
 from swarmproof.supervisor.plan.errors import PlanError
 from swarmproof.targets.runtime.errors import TargetError
 
-# The servers plant a bug only when the environment says so, too (servers/bugs/planting.py).
+# The servers plant a bug only when the environment says so, too (servers/planting.py).
 SWITCH = {"SWARMPROOF_ZOO": "1"}
 # A run takes half a minute at most; a starved machine may need several times that.
 RUN_WITHIN_S = 300.0

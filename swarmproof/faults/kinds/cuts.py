@@ -7,7 +7,8 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from swarmproof.faults.fault import Injection, NoEffect
 from swarmproof.faults.kinds.packets import network_of, peers_of, routes_between
 from swarmproof.records.periods import parse_duration_s, show_s
-from swarmproof.targets.network.links import OTHERS, Counters, Network, link_name
+from swarmproof.targets.network.link_names import OTHERS, link_name
+from swarmproof.targets.network.links import Counters, Network
 from swarmproof.targets.network.packets import Impairment, PacketNetwork, total
 
 Toxics = Mapping[str, Sequence[str]]

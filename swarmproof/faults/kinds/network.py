@@ -17,7 +17,8 @@ from swarmproof.faults.kinds.packets import PacketEffect, clients_of, network_of
 from swarmproof.faults.kinds.sources import FROM, client_links
 from swarmproof.faults.recipes import Hold, Recipe
 from swarmproof.targets.base import Member
-from swarmproof.targets.network.links import OTHERS, Counters, is_client_link
+from swarmproof.targets.network.link_names import OTHERS, is_client_link
+from swarmproof.targets.network.links import Counters
 from swarmproof.targets.network.packet_toxics import Loss, acts_on_packets, impairment_of, read_toxics
 from swarmproof.targets.network.packets import Impairment, PacketNetwork, Route
 from swarmproof.targets.network.proxy.toxics import Toxic, hits_of, is_silent, needs_frames, parse_toxic

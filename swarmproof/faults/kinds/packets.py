@@ -7,7 +7,7 @@ from swarmproof.faults.fault import Injection, NoEffect
 from swarmproof.faults.kinds.sources import FROM
 from swarmproof.faults.selection import candidates
 from swarmproof.targets.base import Member, Target
-from swarmproof.targets.network.links import CLIENTS
+from swarmproof.targets.network.link_names import CLIENTS
 from swarmproof.targets.network.packets import Impairment, PacketCounts, PacketNetwork, Route, total
 from swarmproof.targets.runtime.node import State
 

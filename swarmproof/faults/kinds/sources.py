@@ -5,7 +5,7 @@ from collections.abc import Collection, Sequence
 from swarmproof.faults.options import Option
 from swarmproof.faults.selection import candidates
 from swarmproof.targets.base import Member, Target
-from swarmproof.targets.network.links import is_client_link, service_link
+from swarmproof.targets.network.link_names import is_client_link, service_link
 
 
 def _read_name(text: str) -> str:

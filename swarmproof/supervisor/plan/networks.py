@@ -10,7 +10,7 @@ from swarmproof.supervisor.plan.aims import faults_on, target_name, with_links
 from swarmproof.supervisor.plan.errors import PlanError
 from swarmproof.supervisor.plan.outside import LOCAL_HOSTS, assigned_ports, load_addresses, remote_hosts
 from swarmproof.supervisor.plan.schema import Plan
-from swarmproof.targets.network.links import CLIENTS, PEERS
+from swarmproof.targets.network.link_names import CLIENTS, PEERS
 from swarmproof.targets.network.namespaces.availability import why_unavailable
 from swarmproof.targets.network.packets import MAX_NAMESPACES
 from swarmproof.targets.stores.systems import NAMESPACES, PACKETS, kinds_with

@@ -11,7 +11,8 @@ from swarmproof.systems.command.placeholders import Instance
 from swarmproof.systems.command.steps import STEP_WITHIN_S, run_steps
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.targets.base import LOOPBACK, Context, MemberRow
-from swarmproof.targets.network.links import PEERS, LinkPlan, link_name
+from swarmproof.targets.network.link_names import PEERS, link_name
+from swarmproof.targets.network.links import LinkPlan
 from swarmproof.targets.own_cluster import ELECTED_WITHIN_S, OwnCluster, OwnMember
 from swarmproof.targets.references import Fields, Referable, expand
 from swarmproof.targets.runtime.sockets.ports import free_ports

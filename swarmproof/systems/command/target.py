@@ -19,8 +19,9 @@ from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Context, Member, M
 from swarmproof.targets.clocks import give_clocks, refuse_without_clocks
 from swarmproof.targets.command_lines import split_words
 from swarmproof.targets.disks import put_on_disks, settle_disks
+from swarmproof.targets.network.link_names import CLIENTS, link_name
 from swarmproof.targets.network.linked_hosts import through_links
-from swarmproof.targets.network.links import CLIENTS, LinkPlan, link_name
+from swarmproof.targets.network.links import LinkPlan
 from swarmproof.targets.references import Fields, Referable, expand
 from swarmproof.targets.rollouts import Rollout, Site, Version
 from swarmproof.targets.runtime.errors import TargetError, TargetNotStarted

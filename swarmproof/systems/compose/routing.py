@@ -16,8 +16,8 @@ from swarmproof.systems.compose.engine import Engine, EngineError
 from swarmproof.systems.compose.files.bypass import published_by
 from swarmproof.systems.compose.files.definition import Definition
 from swarmproof.targets.base import LOOPBACK, accepts
+from swarmproof.targets.network.redirect_trial import why_unavailable
 from swarmproof.targets.runtime.errors import TargetNotStarted
-from swarmproof.targets.runtime.sockets.redirect_trial import why_unavailable
 from swarmproof.targets.runtime.sockets.redirects import CLOSED_VARIABLE, Redirect
 
 #: It makes `docker compose exec` in a script reach the run's project.

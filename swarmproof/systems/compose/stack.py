@@ -21,10 +21,10 @@ from swarmproof.systems.compose.network.control import ContainerNetwork
 from swarmproof.systems.compose.project import Project
 from swarmproof.systems.compose.startup import Startup
 from swarmproof.targets.base import LOOPBACK, Context, Target
+from swarmproof.targets.network.redirect_trial import why_unavailable
 from swarmproof.targets.runtime.node import Node
 from swarmproof.targets.runtime.process import KILL_WITHIN_S, LOG_NAME
 from swarmproof.targets.runtime.sockets.ports import free_ports, withhold
-from swarmproof.targets.runtime.sockets.redirect_trial import why_unavailable
 
 _IMPORT_ROOT = Path(__file__).parents[3]
 #: They go on a command line, and a file may publish ranges of thousands.

@@ -11,7 +11,7 @@ from swarmproof.core.redaction.urls import remember_url_tokens
 from swarmproof.systems.external.target import ExternalTarget
 from swarmproof.systems.external.url import parse_url
 from swarmproof.targets.base import Context, Target
-from swarmproof.targets.network.links import CLIENTS
+from swarmproof.targets.network.link_names import CLIENTS
 from swarmproof.targets.stores.systems import HTTP, NOT_HTTP
 from swarmproof.targets.tables import PathText, Port, TargetTableBase
 

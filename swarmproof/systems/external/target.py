@@ -6,7 +6,8 @@ from swarmproof.core.redaction import redact, remember
 from swarmproof.core.redaction.urls import remember_url_path
 from swarmproof.systems.external.url import ServiceUrl
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Context, Member, MemberRow, Target
-from swarmproof.targets.network.links import CLIENTS, LinkControl, LinkPlan, link_name
+from swarmproof.targets.network.link_names import CLIENTS, link_name
+from swarmproof.targets.network.links import LinkControl, LinkPlan
 from swarmproof.targets.network.outside import Outside, Reachability
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.node import NodeSpec

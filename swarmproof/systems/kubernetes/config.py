@@ -10,14 +10,16 @@ from pydantic import Field, PrivateAttr, model_validator
 from swarmproof.systems.kubernetes import preflight
 from swarmproof.systems.kubernetes.agent.container import DEFAULT_IMAGE
 from swarmproof.systems.kubernetes.agent.needs import callees_of
-from swarmproof.systems.kubernetes.copying import exposure, hooks, isolation, neighbours, rendering, requirements
-from swarmproof.systems.kubernetes.copying.destination import Destination
-from swarmproof.systems.kubernetes.copying.manifests import read_manifests, remember_secrets, title
-from swarmproof.systems.kubernetes.copying.metadata import Choices
+from swarmproof.systems.kubernetes.copying import exposure, hooks, isolation, neighbours, requirements
 from swarmproof.systems.kubernetes.copying.names import Names
-from swarmproof.systems.kubernetes.copying.pull_secrets import parse_pull_secrets
 from swarmproof.systems.kubernetes.definition import RESOURCES, Definition, WorkloadSpec
 from swarmproof.systems.kubernetes.monitoring import endpoints
+from swarmproof.systems.kubernetes.permissions import lacking, require
+from swarmproof.systems.kubernetes.sources import rendering
+from swarmproof.systems.kubernetes.sources.destination import Destination
+from swarmproof.systems.kubernetes.sources.manifests import read_manifests, remember_secrets, title
+from swarmproof.systems.kubernetes.sources.metadata import Choices
+from swarmproof.systems.kubernetes.sources.pull_secrets import parse_pull_secrets
 from swarmproof.systems.kubernetes.stack import Stack
 from swarmproof.systems.kubernetes.target import WorkloadTarget
 from swarmproof.targets.base import Context, FaultUse, Target
@@ -202,7 +204,7 @@ class KubernetesTable(TargetTableBase):
         if self._names:
             neighbours.check(self.definition.cluster, self._names)
         for secret in self.definition.pull_secrets:
-            preflight.require(self.definition, "swarmproof-new", [Permission("create", "secrets")])
+            require(self.definition, "swarmproof-new", [Permission("create", "secrets")])
             secret.read(self.definition.cluster)
             lines.append(f"  will copy the registry login {secret} into it")
         unused = sorted(self.definition.ingresses.keys() - self.definition.used_ingresses.keys())
@@ -281,7 +283,7 @@ def _existing(namespace: Namespace) -> list[Object]:
     needed = [Permission("get", "namespaces"), *(Permission("list", one) for one in _LISTED.values())]
     missing = namespace.missing_permissions(needed)
     if required := [one for one in missing if one.resource != "ingresses"]:
-        raise preflight.lacking(namespace.context, required, f"in the namespace {namespace.name}")
+        raise lacking(namespace.context, required, f"in the namespace {namespace.name}")
     try:
         namespace.describe()
     except ApiError as error:

@@ -7,9 +7,9 @@ from typing import Final, NamedTuple
 
 from swarmproof.core.listing import name_some
 from swarmproof.supervisor.plan.literal_braces import choices
-from swarmproof.systems.kubernetes.copying.manifests import tables_in, title
-from swarmproof.systems.kubernetes.copying.metadata import Choices
-from swarmproof.systems.kubernetes.copying.pull_secrets import PullSecret
+from swarmproof.systems.kubernetes.sources.manifests import tables_in, title
+from swarmproof.systems.kubernetes.sources.metadata import Choices
+from swarmproof.systems.kubernetes.sources.pull_secrets import PullSecret
 from swarmproof.targets.base import FaultUse
 from swarmproof.targets.kubernetes_api import Cluster, Object
 

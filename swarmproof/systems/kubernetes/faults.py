@@ -9,10 +9,10 @@ from swarmproof.faults.schedule import FaultSpec
 from swarmproof.faults.selection import split_target
 from swarmproof.faults.variants import Variant
 from swarmproof.systems.kubernetes.agent import container, needs
-from swarmproof.systems.kubernetes.agent.signals import Kill, Pause
 from swarmproof.systems.kubernetes.definition import Definition
 from swarmproof.systems.kubernetes.deletion import Delete
 from swarmproof.systems.kubernetes.deploys import rollout
+from swarmproof.systems.kubernetes.signals import Kill, Pause
 from swarmproof.targets.base import FaultUse
 from swarmproof.targets.kubernetes_api import Permission
 from swarmproof.targets.rollouts import shown_command

@@ -7,15 +7,15 @@ from typing import Final
 from swarmproof.faults.kinds.commands import COMMAND
 from swarmproof.systems.kubernetes.agent import needs
 from swarmproof.systems.kubernetes.copying import isolation
-from swarmproof.systems.kubernetes.copying.kinds import KINDS
 from swarmproof.systems.kubernetes.definition import Definition
 from swarmproof.systems.kubernetes.faults import FAULTS
+from swarmproof.systems.kubernetes.permissions import lacking, require
 from swarmproof.systems.kubernetes.relay import manifest as relay
+from swarmproof.systems.kubernetes.sources.kinds import KINDS
 from swarmproof.targets.base import FaultUse
 from swarmproof.targets.kubernetes_api import Permission, labels, registration
 from swarmproof.targets.runtime.errors import TargetError
 
-_ROLES: Final = "`swarmproof new workers` writes the Roles that swarmproof needs"
 _NAMESPACES: Final = [Permission(verb, "namespaces") for verb in ("create", "get", "delete")]
 
 
@@ -54,18 +54,6 @@ def check_fault(definition: Definition, namespace: str, fault: FaultUse) -> None
 
 def concerns(definition: Definition, fault: FaultUse) -> bool:
     return fault.kind == COMMAND or not definition.workloads.keys().isdisjoint(fault.targets)
-
-
-def require(definition: Definition, namespace: str, needed: Sequence[Permission]) -> None:
-    """Errors: TargetError that lists all missing permissions."""
-    if missing := definition.cluster.namespace(namespace).missing_permissions(needed):
-        where = "new namespaces" if definition.is_fresh else definition.where
-        raise lacking(definition.cluster.context, missing, f"in {where}")
-
-
-def lacking(context: str, missing: Sequence[Permission], where: str) -> TargetError:
-    wanted = ", ".join(map(str, missing))
-    return TargetError(f"the context {context} may not {wanted} {where}; {_ROLES}")
 
 
 def _check_relay(definition: Definition, namespace: str) -> list[str]:

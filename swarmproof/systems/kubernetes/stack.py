@@ -20,20 +20,20 @@ from swarmproof.records.run.service_kinds import FAILED_HARNESS, UNHEALTHY_AT_EN
 from swarmproof.systems.kubernetes import cleanup, kubeconfig, preflight
 from swarmproof.systems.kubernetes.agent.agents import Agents
 from swarmproof.systems.kubernetes.copying import exposure, isolation
-from swarmproof.systems.kubernetes.copying.kinds import KINDS
-from swarmproof.systems.kubernetes.copying.manifests import tables_in, title
 from swarmproof.systems.kubernetes.copying.names import Names
 from swarmproof.systems.kubernetes.definition import UNMANAGED, Definition
 from swarmproof.systems.kubernetes.deploys.changes import Changes
 from swarmproof.systems.kubernetes.entrances import Entrances
 from swarmproof.systems.kubernetes.jobs import Jobs
-from swarmproof.systems.kubernetes.member import Slot
 from swarmproof.systems.kubernetes.monitoring import endpoints
 from swarmproof.systems.kubernetes.monitoring.events import Events, describe, is_failed_liveness
 from swarmproof.systems.kubernetes.monitoring.logs import Logs
 from swarmproof.systems.kubernetes.monitoring.usage import Meter
 from swarmproof.systems.kubernetes.monitoring.watch import Watch
 from swarmproof.systems.kubernetes.relay.forwarding import Relay
+from swarmproof.systems.kubernetes.slot import Slot
+from swarmproof.systems.kubernetes.sources.kinds import KINDS
+from swarmproof.systems.kubernetes.sources.manifests import tables_in, title
 from swarmproof.systems.kubernetes.workload import POLL_S, Workload
 from swarmproof.targets.base import Context, FaultUse, Target
 from swarmproof.targets.kubernetes_api import ApiError, Object, labels

@@ -8,7 +8,7 @@ from pydantic import model_validator
 from swarmproof.protocols.host import parse_host
 from swarmproof.systems.raft.attached import AttachedRaft
 from swarmproof.targets.base import Context, Target
-from swarmproof.targets.network.links import CLIENTS
+from swarmproof.targets.network.link_names import CLIENTS
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.stores.systems import IN_FLIGHT, LEADER, PEER_FRAMES, PEER_LINKS
 from swarmproof.targets.tables import QuorumTable

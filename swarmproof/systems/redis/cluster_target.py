@@ -16,7 +16,8 @@ from swarmproof.systems.redis.store import RedisStore
 from swarmproof.systems.redis.target import CONFIGURATION, RedisConnection, RedisMember, RedisTarget, find_redis
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, Context, MemberRow, Target
 from swarmproof.targets.cluster import ClusterMember
-from swarmproof.targets.network.links import OTHERS, LinkPlan, link_name
+from swarmproof.targets.network.link_names import OTHERS, link_name
+from swarmproof.targets.network.links import LinkPlan
 from swarmproof.targets.runtime.errors import TargetNotReady
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.targets.stores.answering import words_of

@@ -14,7 +14,8 @@ from swarmproof.targets.base import (
     room_for,
 )
 from swarmproof.targets.clocks import give_clocks
-from swarmproof.targets.network.links import CLIENTS, LinkPlan, link_name
+from swarmproof.targets.network.link_names import CLIENTS, link_name
+from swarmproof.targets.network.links import LinkPlan
 from swarmproof.targets.runtime.errors import TargetNotStarted
 from swarmproof.targets.runtime.own_python import own_environment, own_program
 from swarmproof.targets.runtime.sockets.ports import free_ports, is_free, require_free

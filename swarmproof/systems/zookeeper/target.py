@@ -11,7 +11,8 @@ from swarmproof.systems.zookeeper.store import ZooKeeperStore, standing_of
 from swarmproof.targets.base import LOOPBACK
 from swarmproof.targets.cluster import ClusterMember
 from swarmproof.targets.kv_client import KvUnavailable, NodeConnection, NodeStatus
-from swarmproof.targets.network.links import LinkPlan, link_name
+from swarmproof.targets.network.link_names import link_name
+from swarmproof.targets.network.links import LinkPlan
 from swarmproof.targets.runtime.errors import TargetNotStarted
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.targets.store_cluster import Setting, StoreTarget, check_setting, require_library

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Any, NamedTuple, Protocol
 
 from swarmproof.records.run.observers import write_link_ports
+from swarmproof.targets.network.link_names import is_client_link
 from swarmproof.targets.network.outside import Outside, Reachability
 from swarmproof.targets.network.proxy.toxics.http import HttpCounts, HttpRule
 from swarmproof.targets.runtime.control import MAX_LINE_BYTES
@@ -30,9 +31,6 @@ from swarmproof.targets.runtime.sockets.unix_sockets import connect, reserve
 
 NAME = "links"
 CONTROL_NAME = "links.sock"
-PEERS = "peers"
-CLIENTS = "clients"
-OTHERS = "others"
 STARTED_WITHIN_S = 30.0
 ANSWER_WITHIN_S = 10.0
 READY_LINE = re.compile(r"^links ready$", re.MULTILINE)
@@ -63,20 +61,6 @@ class LinkPlan(NamedTuple):
     def full_name(self) -> str:
         """What the proxy calls it."""
         return f"{self.name} {self.part}" if self.part else self.name
-
-
-def link_name(source: str, destination: str) -> str:
-    """`n1>n2`; the source of a client link is `clients`."""
-    return f"{source}>{destination}"
-
-
-def service_link(source: str, destination: str) -> str:
-    """The client link that only the process `source` uses."""
-    return link_name(f"{CLIENTS}:{source}", destination)
-
-
-def is_client_link(name: str) -> bool:
-    return name.startswith((f"{CLIENTS}>", f"{CLIENTS}:"))
 
 
 class Network(Protocol):

@@ -1,6 +1,6 @@
 """The interface of networks that impair IP packets, as opposed to the byte streams of the link proxy.
 
-An endpoint is the name of a member, or `links.CLIENTS` for the load and every process that is no endpoint itself.
+An endpoint is the name of a member, or `link_names.CLIENTS` for the load and every process that is no endpoint.
 """
 
 from collections.abc import Iterable, Mapping, Sequence, Set

@@ -15,8 +15,8 @@ from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.durations import parse_duration_s
 from swarmproof.records.histories.block_traces import GRPC_OK, status_name
 from swarmproof.records.histories.entry_values import Values, values_of
+from swarmproof.workloads.ledger.read_times import follow_requests, read_began
 from swarmproof.workloads.ledger.readers.read_client import PROTOCOL_SCHEMES, check_user_class
-from swarmproof.workloads.ledger.readers.read_times import follow_requests, read_began
 from swarmproof.workloads.ledger.readers.reading import LedgerFinalReader, register
 from swarmproof.workloads.ledger.recording.attempts import Statuses
 from swarmproof.workloads.ledger.recording.edits import Edit

@@ -15,10 +15,11 @@ from swarmproof.core.redaction import redact
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.plain_text import printable
+from swarmproof.workloads.ledger.tokens import token
 from swarmproof.workloads.mixed_load.dependencies import Holdings
 from swarmproof.workloads.resources.api import ABSENT, Exchange
 from swarmproof.workloads.resources.declaration import RESOURCES
-from swarmproof.workloads.resources.documents import MISSING, members, texts_in, token, value_at
+from swarmproof.workloads.resources.documents import MISSING, members, texts_in, value_at
 from swarmproof.workloads.resources.edits import Edits
 from swarmproof.workloads.resources.endpoint import Endpoint, Request
 from swarmproof.workloads.resources.fields import Field

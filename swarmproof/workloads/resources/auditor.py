@@ -36,11 +36,12 @@ from swarmproof.workloads.ledger.readers.read_client import (
 )
 from swarmproof.workloads.ledger.readers.read_writes import Write
 from swarmproof.workloads.ledger.readers.reader import Reader
+from swarmproof.workloads.ledger.tokens import token
 from swarmproof.workloads.resources import media
 from swarmproof.workloads.resources.api import Api, Exchange, Transcript, Unproved
 from swarmproof.workloads.resources.clients import covered
 from swarmproof.workloads.resources.declaration import Declaration
-from swarmproof.workloads.resources.documents import new_id, token, value_at, with_new_tokens, with_value
+from swarmproof.workloads.resources.documents import new_id, value_at, with_new_tokens, with_value
 from swarmproof.workloads.resources.listing import SEARCHES, rows_of
 from swarmproof.workloads.resources.logins import Login, mail
 from swarmproof.workloads.resources.observing.unlisted import UnlistedCreate, UnlistedCreates

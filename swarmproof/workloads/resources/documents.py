@@ -10,15 +10,10 @@ from collections.abc import Iterable, Iterator
 from typing import Any, Final
 
 from swarmproof.core.json_members import MAX_DEPTH, leaves
+from swarmproof.workloads.ledger.tokens import TOKEN, is_token, token
 
 MISSING: Final[Any] = object()
-_TOKEN: Final = re.compile(r"sp[0-9a-f]{10}")
-_TOKEN_AS_WORD: Final = re.compile(rf"(?<![a-z0-9]){_TOKEN.pattern}(?![a-z0-9])", re.IGNORECASE | re.ASCII)
-
-
-def token() -> str:
-    """Return 12 lowercase letters and digits, which applications neither trim, cut nor take for a number."""
-    return f"sp{secrets.token_hex(5)}"  # not from `random`, which scripts seed
+_TOKEN_AS_WORD: Final = re.compile(rf"(?<![a-z0-9]){TOKEN.pattern}(?![a-z0-9])", re.IGNORECASE | re.ASCII)
 
 
 def value_at(document: Any, path: str) -> Any:
@@ -91,10 +86,6 @@ def new_id(like: Any) -> Any:
     return str(uuid.uuid4()) if re.fullmatch(r"[0-9a-f-]{36}", like, re.IGNORECASE) else token()
 
 
-def is_token(value: Any) -> bool:
-    return isinstance(value, str) and bool(_TOKEN.fullmatch(value))
-
-
 def texts_in(document: Any) -> set[str]:
     """Return the tokens that any of its values has as a whole word, in any case."""
     found, pending = set[str](), [document]
@@ -128,5 +119,5 @@ def texts_shown(sent: Any, shown: Iterable[tuple[str, Any]]) -> set[str]:
 
 def with_new_tokens(document: Any) -> Any:
     """Return a copy in which each token is replaced, so that unique members stay unique."""
-    text = _TOKEN.sub(lambda _: token(), json.dumps(document))
+    text = TOKEN.sub(lambda _: token(), json.dumps(document))
     return json.loads(text)

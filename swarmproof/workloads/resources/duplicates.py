@@ -11,9 +11,9 @@ from swarmproof.records.histories.entry_values import digest_of, token_of, token
 from swarmproof.records.histories.operations import HistoryError
 from swarmproof.workloads.ledger.readers.read_client import BrokenReader, ReadError, describe
 from swarmproof.workloads.ledger.readers.read_writes import histories_of
+from swarmproof.workloads.ledger.tokens import is_token
 from swarmproof.workloads.resources.api import Exchange, Unproved
 from swarmproof.workloads.resources.auditor import Auditor
-from swarmproof.workloads.resources.documents import is_token
 from swarmproof.workloads.resources.endpoint import Request
 from swarmproof.workloads.resources.listing import row_id, row_member, rows_of
 from swarmproof.workloads.resources.routes import Matcher, key_of

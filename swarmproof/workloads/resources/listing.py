@@ -10,8 +10,9 @@ from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import urlsplit
 
 from swarmproof.core.json_members import leaves
+from swarmproof.workloads.ledger.tokens import is_token
 from swarmproof.workloads.resources.api import Exchange, Unproved
-from swarmproof.workloads.resources.documents import is_token, members, name_of, texts_shown, value_at
+from swarmproof.workloads.resources.documents import members, name_of, texts_shown, value_at
 from swarmproof.workloads.resources.endpoint import Endpoint, Request
 from swarmproof.workloads.resources.ids import is_id
 from swarmproof.workloads.resources.routes import Routes

@@ -8,17 +8,9 @@ from typing import Any, Final
 
 from swarmproof.core.redaction import redact
 from swarmproof.workloads.ledger.acknowledgement import is_acknowledgement
+from swarmproof.workloads.ledger.tokens import is_token, token
 from swarmproof.workloads.resources.api import Api, Exchange, Unproved
-from swarmproof.workloads.resources.documents import (
-    MISSING,
-    is_object,
-    is_token,
-    members,
-    texts_shown,
-    token,
-    unwrapped,
-    value_at,
-)
+from swarmproof.workloads.resources.documents import MISSING, is_object, members, texts_shown, unwrapped, value_at
 from swarmproof.workloads.resources.edits import Edits
 from swarmproof.workloads.resources.endpoint import Request
 from swarmproof.workloads.resources.ids import Origin

@@ -11,7 +11,8 @@ from itertools import takewhile
 from typing import Any
 
 from swarmproof.core.json_members import leaves
-from swarmproof.workloads.resources.documents import MISSING, is_token, members, name_of, texts_in, unwrapped, value_at
+from swarmproof.workloads.ledger.tokens import is_token
+from swarmproof.workloads.resources.documents import MISSING, members, name_of, texts_in, unwrapped, value_at
 from swarmproof.workloads.resources.fields import Field
 
 

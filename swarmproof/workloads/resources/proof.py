@@ -14,12 +14,12 @@ from typing import Any, Final
 from swarmproof.core.json_members import leaves
 from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
+from swarmproof.workloads.ledger.tokens import is_token
 from swarmproof.workloads.resources.api import ABSENT, Exchange, Transcript, Unproved
 from swarmproof.workloads.resources.documents import (
     MISSING,
     is_empty,
     is_object,
-    is_token,
     members,
     texts_in,
     unwrapped,

@@ -10,9 +10,9 @@ from types import FrameType
 from typing import Any, Literal
 
 from swarmproof.workloads.ledger.ledger import Ledger, check_function
+from swarmproof.workloads.ledger.tokens import token
 from swarmproof.workloads.resources.clients import WRITING
 from swarmproof.workloads.resources.declaration import Declaration
-from swarmproof.workloads.resources.documents import token
 from swarmproof.workloads.resources.endpoint import Endpoint, is_template
 from swarmproof.workloads.resources.fields import Field, as_fields
 from swarmproof.workloads.resources.final_steps import ResourceProofs, register

@@ -7,7 +7,8 @@ from typing import Any, Final, Literal
 from urllib.parse import parse_qs, quote, unquote
 
 from swarmproof.workloads.ledger.request_paths import PLACEHOLDER, path_pattern
-from swarmproof.workloads.resources.documents import is_token, value_at
+from swarmproof.workloads.ledger.tokens import is_token
+from swarmproof.workloads.resources.documents import value_at
 from swarmproof.workloads.resources.endpoint import Endpoint, Request, filled_path, is_template
 from swarmproof.workloads.resources.ids import Origin, id_sources, is_id
 from swarmproof.workloads.resources.templates import Interpolated, Placeholder

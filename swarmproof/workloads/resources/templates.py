@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import KW_ONLY, dataclass
 from typing import Any, Final
 
-from swarmproof.workloads.resources.documents import token
+from swarmproof.workloads.ledger.tokens import token
 
 #: A new value each time, like any other function without arguments.
 TEXT: Final[Callable[[], str]] = token

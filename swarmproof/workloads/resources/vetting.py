@@ -6,8 +6,9 @@ Unlike free text, a flag, a state or a position often has a meaning, which a che
 from collections.abc import Sequence
 from typing import Any
 
+from swarmproof.workloads.ledger.tokens import token
 from swarmproof.workloads.resources.api import Exchange, Unproved
-from swarmproof.workloads.resources.documents import MISSING, token
+from swarmproof.workloads.resources.documents import MISSING
 from swarmproof.workloads.resources.endpoint import Endpoint
 from swarmproof.workloads.resources.fields import Field
 from swarmproof.workloads.resources.own_objects import Object, Objects

@@ -6,15 +6,17 @@ import sys
 import pytest
 
 from swarmproof.commands.zoo.catalogue import CATALOGUE
-from swarmproof.servers.bugs import envelope, f00d, raft, structures, websocket_rpc
+from swarmproof.servers import envelope_bugs, structures_bugs, websocket_rpc_bugs
+from swarmproof.servers.f00d import bugs as f00d_bugs
+from swarmproof.servers.raft.bugs import table as raft_bugs
 from tests.support.processes import ROOT, ServerProcess
 
 BUGS_OF = {
-    "envelope": envelope.BUGS,
-    "f00d": f00d.BUGS,
-    "websocket_rpc": websocket_rpc.BUGS,
-    "raft": raft.BUGS,
-    "structures": structures.BUGS,
+    "envelope": envelope_bugs.BUGS,
+    "f00d": f00d_bugs.BUGS,
+    "websocket_rpc": websocket_rpc_bugs.BUGS,
+    "raft": raft_bugs.BUGS,
+    "structures": structures_bugs.BUGS,
 }
 SWITCHED_ON = {"SWARMPROOF_ZOO": "1"}
 START_DEADLINE_S = 60
@@ -80,8 +82,8 @@ def test_a_healthy_server_does_not_even_load_the_bugs() -> None:
     code = """
 import sys, swarmproof.servers.envelope, swarmproof.servers.f00d.__main__, swarmproof.servers.raft.__main__
 import swarmproof.servers.structures, swarmproof.servers.websocket_rpc
-loaded = sorted(name for name in sys.modules if name.startswith("swarmproof.servers.bugs."))
-assert loaded == ["swarmproof.servers.bugs.planting"], loaded
+loaded = [name for name in sys.modules if name.startswith("swarmproof.servers.") and "bugs" in name]
+assert not loaded, loaded
 """
     subprocess.run([sys.executable, "-c", code], cwd=ROOT, timeout=START_DEADLINE_S, check=True)
 

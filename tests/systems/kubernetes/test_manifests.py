@@ -19,8 +19,8 @@ from swarmproof.supervisor.plan.schema import load_plan
 from swarmproof.supervisor.search.explore.candidates import candidates_of
 from swarmproof.systems.kubernetes.agent import needs
 from swarmproof.systems.kubernetes.copying import isolation, neighbours
-from swarmproof.systems.kubernetes.copying.manifests import tables_in
 from swarmproof.systems.kubernetes.relay.manifest import enlarged
+from swarmproof.systems.kubernetes.sources.manifests import tables_in
 from swarmproof.targets.base import FaultUse
 from swarmproof.targets.kubernetes_api import ApiError
 from swarmproof.targets.runtime.errors import TargetError

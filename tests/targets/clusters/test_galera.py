@@ -18,7 +18,8 @@ from swarmproof.systems.mysql.galera_node import ROLE, GaleraMember, Views
 from swarmproof.systems.mysql.galera_programs import find_mariadb
 from swarmproof.systems.mysql.store import MySqlStore
 from swarmproof.targets.base import LOOPBACK, Context
-from swarmproof.targets.network.links import PEERS, LinkControl
+from swarmproof.targets.network.link_names import PEERS
+from swarmproof.targets.network.links import LinkControl
 from swarmproof.targets.runtime.errors import TargetError, TargetNotStarted
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.stores.store import Node

@@ -19,7 +19,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.targets.network.links import CLIENTS
+from swarmproof.targets.network.link_names import CLIENTS
 from swarmproof.targets.network.namespaces.entering import enter
 from swarmproof.targets.network.namespaces.hub import PROBES, Hub
 from swarmproof.targets.network.namespaces.routing import HUB_ADDRESS

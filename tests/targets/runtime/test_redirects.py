@@ -11,8 +11,8 @@ from contextlib import ExitStack, nullcontext
 import psutil
 import pytest
 
+from swarmproof.targets.network.redirect_trial import why_unavailable
 from swarmproof.targets.runtime.guard import SCRIPT_PYTHON, Guard
-from swarmproof.targets.runtime.sockets.redirect_trial import why_unavailable
 from swarmproof.targets.runtime.sockets.redirects import Redirect
 from tests.support.processes import wait_until
 

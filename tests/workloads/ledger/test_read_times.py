@@ -5,7 +5,7 @@ import time
 import gevent
 from locust.event import Events
 
-from swarmproof.workloads.ledger.readers import read_times
+from swarmproof.workloads.ledger import read_times
 
 
 def test_a_delay_between_the_two_clocks_does_not_make_a_read_later(monkeypatch):

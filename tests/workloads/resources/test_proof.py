@@ -10,8 +10,8 @@ import pytest
 import requests
 
 from swarmproof.targets.runtime.sockets.ports import free_ports
+from swarmproof.workloads.ledger.tokens import token
 from swarmproof.workloads.resources.api import Api
-from swarmproof.workloads.resources.documents import token
 from swarmproof.workloads.resources.own_objects import Objects
 from swarmproof.workloads.resources.proof import prove_resource
 from swarmproof.workloads.resources.routes import Routes

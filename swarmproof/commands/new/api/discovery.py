@@ -20,8 +20,9 @@ from swarmproof.commands.new.api.refusals import noun
 from swarmproof.commands.new.api.session import EARLIER_REMAINS, OwnApi, OwnSession, may_have_created
 from swarmproof.commands.new.api.updates import Trial, Updates
 from swarmproof.commands.new.api.values import may_identify
+from swarmproof.workloads.ledger.tokens import token
 from swarmproof.workloads.resources.api import Exchange, Unproved
-from swarmproof.workloads.resources.documents import texts_in, token, value_at
+from swarmproof.workloads.resources.documents import texts_in, value_at
 from swarmproof.workloads.resources.edits import Edits
 from swarmproof.workloads.resources.fields import Field
 from swarmproof.workloads.resources.ids import Origin, is_id

@@ -18,8 +18,9 @@ from swarmproof.commands.new.api.recipe import Recipe
 from swarmproof.commands.new.api.refusals import is_name, noun, words
 from swarmproof.core.json_members import leaves
 from swarmproof.workloads.ledger.request_paths import PLACEHOLDER
+from swarmproof.workloads.ledger.tokens import is_token, token
 from swarmproof.workloads.resources.api import Exchange
-from swarmproof.workloads.resources.documents import is_token, members, token, value_at
+from swarmproof.workloads.resources.documents import members, value_at
 from swarmproof.workloads.resources.endpoint import Endpoint
 from swarmproof.workloads.resources.ids import IdSource, Origin
 from swarmproof.workloads.resources.templates import parts_of

@@ -29,8 +29,9 @@ from swarmproof.core.redaction import HIDDEN, redact, remember_secret
 from swarmproof.core.units import NS_PER_S
 from swarmproof.records.plain_text import printable
 from swarmproof.targets.runtime.ending import terminating_signals
+from swarmproof.workloads.ledger.tokens import is_token
 from swarmproof.workloads.resources.api import ABSENT, TIMEOUT_S, Api, Exchange
-from swarmproof.workloads.resources.documents import is_token, members, name_of, texts_in, texts_shown
+from swarmproof.workloads.resources.documents import members, name_of, texts_in, texts_shown
 from swarmproof.workloads.resources.endpoint import Request
 from swarmproof.workloads.resources.own_objects import delete_current
 from swarmproof.workloads.resources.routes import Matcher, Routes

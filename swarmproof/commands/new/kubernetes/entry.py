@@ -6,8 +6,8 @@ from typing import Final, NamedTuple
 
 from swarmproof.commands.new.compose import HTTP_PORTS, HTTPS_PORTS, OTHER_PORTS
 from swarmproof.systems.kubernetes.agent.needs import callees_of
-from swarmproof.systems.kubernetes.copying.manifests import tables_in, title
 from swarmproof.systems.kubernetes.definition import Definition, tcp_ports
+from swarmproof.systems.kubernetes.sources.manifests import tables_in, title
 from swarmproof.targets.kubernetes_api import Object
 
 #: The scheme that a word in a port's name or appProtocol stands for. `tcp` is often used for HTTP too.

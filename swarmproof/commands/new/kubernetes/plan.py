@@ -16,10 +16,11 @@ from swarmproof.commands.new.run_time import timing_lines
 from swarmproof.core.listing import and_more, name_some
 from swarmproof.core.redaction import redact
 from swarmproof.supervisor.plan.for_locustfile import toml_text
-from swarmproof.systems.kubernetes.copying import exposure, hooks, isolation, rendering, requirements
-from swarmproof.systems.kubernetes.copying.manifests import read_manifests
+from swarmproof.systems.kubernetes.copying import exposure, hooks, isolation, requirements
 from swarmproof.systems.kubernetes.copying.names import Names
 from swarmproof.systems.kubernetes.definition import Definition
+from swarmproof.systems.kubernetes.sources import rendering
+from swarmproof.systems.kubernetes.sources.manifests import read_manifests
 from swarmproof.targets.kubernetes_api import Object
 
 _GUIDE: Final = "docs/guides/kubernetes.md shows how to write the plan"

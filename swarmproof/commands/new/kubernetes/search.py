@@ -8,10 +8,10 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from swarmproof.core.text_files import open_text
-from swarmproof.systems.kubernetes.copying.kinds import KINDS
-from swarmproof.systems.kubernetes.copying.manifests import SUFFIXES, read_file, title
-from swarmproof.systems.kubernetes.copying.rendering import is_chart, read_settings, recipes_in
 from swarmproof.systems.kubernetes.definition import RESOURCES
+from swarmproof.systems.kubernetes.sources.kinds import KINDS
+from swarmproof.systems.kubernetes.sources.manifests import SUFFIXES, read_file, title
+from swarmproof.systems.kubernetes.sources.rendering import is_chart, read_settings, recipes_in
 
 #: Enough for deploy/kubernetes/overlays/staging.
 MAX_DEPTH: Final = 4

@@ -18,7 +18,8 @@ from swarmproof.supervisor.watch.hops.counting import HopCounter, Route
 from swarmproof.supervisor.watch.hops.stores import StorePoller
 from swarmproof.supervisor.watch.hops.unix import Owners, UnixConnections
 from swarmproof.targets.base import Target
-from swarmproof.targets.network.links import CLIENTS, LinkPlan
+from swarmproof.targets.network.link_names import CLIENTS
+from swarmproof.targets.network.links import LinkPlan
 from swarmproof.targets.runtime.sockets.socket_tables import ESTABLISHED, SYN_SENT, InetSocket, UnixSocket
 
 logger = logging.getLogger(__name__)

@@ -1,1 +1,1 @@
-"""Faults that act inside a pod, through ephemeral containers. `inside` has the programs that run there."""
+"""Ephemeral containers, through which faults act inside a pod. `inside` has the programs that run there."""

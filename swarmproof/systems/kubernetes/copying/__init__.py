@@ -1,1 +1,1 @@
-"""Reads an application's manifests, and confines its copy to the run's namespace."""
+"""Confines the copy of an application to the run's namespace."""

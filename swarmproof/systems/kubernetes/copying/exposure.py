@@ -8,9 +8,9 @@ from collections.abc import Iterator, Sequence
 from ipaddress import ip_address
 from typing import Final, NamedTuple
 
-from swarmproof.systems.kubernetes.copying import metadata
-from swarmproof.systems.kubernetes.copying.manifests import title
 from swarmproof.systems.kubernetes.definition import Definition, backends_of, ingress_class, shared_rules
+from swarmproof.systems.kubernetes.sources import metadata
+from swarmproof.systems.kubernetes.sources.manifests import title
 from swarmproof.targets.kubernetes_api import ApiError, Cluster, Object
 
 CLUSTER_IP: Final = "ClusterIP"

@@ -12,12 +12,12 @@ from typing import Final
 
 from swarmproof.core.listing import some_clauses
 from swarmproof.systems.kubernetes.copying import exposure, network_policies
-from swarmproof.systems.kubernetes.copying.kinds import KINDS
-from swarmproof.systems.kubernetes.copying.manifests import tables_in, title
-from swarmproof.systems.kubernetes.copying.metadata import Choices
 from swarmproof.systems.kubernetes.copying.names import Names
 from swarmproof.systems.kubernetes.copying.requirements import pod_specs, pull_secrets_of
 from swarmproof.systems.kubernetes.definition import RESOURCES, Definition, shared_rules
+from swarmproof.systems.kubernetes.sources.kinds import KINDS
+from swarmproof.systems.kubernetes.sources.manifests import tables_in, title
+from swarmproof.systems.kubernetes.sources.metadata import Choices
 from swarmproof.targets.kubernetes_api import Object, labels
 
 _VOLUMES: Final = frozenset(

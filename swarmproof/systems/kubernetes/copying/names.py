@@ -8,10 +8,10 @@ from functools import cached_property
 from typing import Any, Final, NamedTuple
 
 from swarmproof.core.listing import name_some
-from swarmproof.systems.kubernetes.copying.manifests import secret_values, tables_in, title
-from swarmproof.systems.kubernetes.copying.rendering import FRESH_NAMESPACE
 from swarmproof.systems.kubernetes.copying.variables import Setting, expanded
 from swarmproof.systems.kubernetes.definition import hosts_of
+from swarmproof.systems.kubernetes.sources.manifests import secret_values, tables_in, title
+from swarmproof.systems.kubernetes.sources.rendering import FRESH_NAMESPACE
 from swarmproof.targets.kubernetes_api import Object
 
 _LABEL: Final = r"[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?"

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from typing import Final, NamedTuple
 
 from swarmproof.core.listing import name_some
-from swarmproof.systems.kubernetes.copying.manifests import tables_in, title
 from swarmproof.systems.kubernetes.definition import Definition
+from swarmproof.systems.kubernetes.sources.manifests import tables_in, title
 from swarmproof.targets.kubernetes_api import Object
 
 _IN_EVERY_NAMESPACE: Final = ("ConfigMap/kube-root-ca.crt", "ServiceAccount/default")

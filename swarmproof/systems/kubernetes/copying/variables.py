@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
-from swarmproof.systems.kubernetes.copying.manifests import secret_values, tables_in, title
+from swarmproof.systems.kubernetes.sources.manifests import secret_values, tables_in, title
 from swarmproof.targets.kubernetes_api import Object
 
 #: `$$` is an escaped dollar sign.

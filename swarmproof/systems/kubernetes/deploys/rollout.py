@@ -1,16 +1,17 @@
 """A rolling restart of a workload. As with `kubectl rollout restart`, its template changes and its controller acts."""
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
 from copy import deepcopy
 from datetime import UTC, datetime
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import Final, Protocol
 
 from swarmproof.records.run.deploys import InstanceRun
 from swarmproof.systems.kubernetes.definition import STATEFUL_SET, Definition
 from swarmproof.systems.kubernetes.deploys import migration, templates
+from swarmproof.systems.kubernetes.deploys.changes import Changes
 from swarmproof.systems.kubernetes.pod import Pod
 from swarmproof.systems.kubernetes.workload import POLL_S, Workload
 from swarmproof.targets.kubernetes_api import Object, Permission, registration
@@ -19,10 +20,18 @@ from swarmproof.targets.rollouts import ByController, Site, Version
 from swarmproof.targets.runtime.errors import TargetError, TargetNotReady
 from swarmproof.targets.runtime.process import LOG_NAME, describe_log
 
-if TYPE_CHECKING:
-    from swarmproof.systems.kubernetes.stack import Stack
-
 _RESTARTED_AT: Final = "kubectl.kubernetes.io/restartedAt"
+
+
+class _Stack(Protocol):
+    """What a rollout needs of the stack to which its workload belongs."""
+
+    name: str
+    run: str
+    definition: Definition
+    changes: Changes
+
+    def references_in_cluster(self) -> Mapping[str, str]: ...
 
 
 def permissions_for(definition: Definition, name: str, version: Version) -> list[Permission]:
@@ -52,7 +61,7 @@ def containers_without_migration(definition: Definition, name: str, version: Ver
 
 
 class PodRollout(ByController):
-    def __init__(self, stack: Stack, workload: Workload, version: Version, site: Site) -> None:
+    def __init__(self, stack: _Stack, workload: Workload, version: Version, site: Site) -> None:
         super().__init__(version, site)
         self._stack, self._workload, self._namespace = stack, workload, workload.namespace
         self._resource = workload.spec.resource

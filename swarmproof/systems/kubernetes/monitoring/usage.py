@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 
 lazy from kubernetes.utils import parse_quantity  # an extra
 
-from swarmproof.systems.kubernetes.member import Slot
+from swarmproof.systems.kubernetes.slot import Slot
 from swarmproof.targets.kubernetes_api import Cluster, Namespace, labels
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.node import Usage

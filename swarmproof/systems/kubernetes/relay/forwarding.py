@@ -10,9 +10,9 @@ from functools import partial
 from typing import Final
 
 from swarmproof.records.run.observations import Observation
-from swarmproof.systems.kubernetes import preflight
 from swarmproof.systems.kubernetes.addresses import Answer, Way
 from swarmproof.systems.kubernetes.definition import Definition, tcp_ports
+from swarmproof.systems.kubernetes.permissions import require
 from swarmproof.systems.kubernetes.pod import Pod
 from swarmproof.systems.kubernetes.relay.health import Health
 from swarmproof.systems.kubernetes.relay.job import RelayJob
@@ -94,7 +94,7 @@ class Relay:
             self._job.remove()
 
     def _start(self, service: Object) -> None:
-        preflight.require(self._definition, self._namespace.name, PERMISSIONS)
+        require(self._definition, self._namespace.name, PERMISSIONS)
         others = (pod for workload in self._workloads.values() for pod in workload.pods if pod.is_ready)
         if not (pods := [pod.body for pod in (*self._ready_behind(service), *others)]):
             raise TargetError("no pod is ready")

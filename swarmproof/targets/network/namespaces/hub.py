@@ -16,7 +16,8 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from swarmproof.targets.network.links import ANSWER_WITHIN_S, CLIENTS, STARTED_WITHIN_S
+from swarmproof.targets.network.link_names import CLIENTS
+from swarmproof.targets.network.links import ANSWER_WITHIN_S, STARTED_WITHIN_S
 from swarmproof.targets.network.namespaces import detour
 from swarmproof.targets.network.namespaces.entering import name_address, require_entered
 from swarmproof.targets.network.namespaces.routing import HUB_ADDRESS, SUBNET, Router, visiting

@@ -6,7 +6,7 @@ that address, and the process that connects decides which one it is. Who is not 
 
 import socket
 
-from swarmproof.targets.network.links import OTHERS
+from swarmproof.targets.network.link_names import OTHERS
 from swarmproof.targets.network.proxy.callers import Callers
 from swarmproof.targets.network.proxy.link import Link
 from swarmproof.targets.network.proxy.listener import Listener

@@ -10,8 +10,8 @@ from collections import Counter
 from typing import TYPE_CHECKING, Final
 
 from swarmproof.targets.network.proxy.buffers import BASE_WINDOW_BYTES, READ_BYTES
-from swarmproof.targets.network.proxy.pipeline import FrameTracker, Pipeline
 from swarmproof.targets.network.proxy.toxics.kind import Direction, Mode, Toxic
+from swarmproof.targets.network.proxy.toxics.pipeline import FrameTracker, Pipeline
 from swarmproof.targets.network.proxy.toxics.swap import Exchange
 
 if TYPE_CHECKING:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from swarmproof.records.histories.entry_values import Values, digest_of, fields_of, label_of, tokens_of
 from swarmproof.records.histories.ledgers import CHANGE
 from swarmproof.workloads.ledger.history import REFUSED
-from swarmproof.workloads.resources.documents import is_token
+from swarmproof.workloads.ledger.tokens import is_token
 
 if TYPE_CHECKING:
     from swarmproof.workloads.ledger.history import LedgerHistory

@@ -22,6 +22,7 @@ from swarmproof.records.histories.ledgers import as_text
 from swarmproof.records.histories.operations import FAIL
 from swarmproof.records.step_progress import StallTimer
 from swarmproof.records.steps import advance
+from swarmproof.workloads.ledger.readers.declared import DeclaredLedger
 from swarmproof.workloads.ledger.readers.listener import Listener
 from swarmproof.workloads.ledger.readers.read_client import (
     STALL_S,
@@ -39,8 +40,6 @@ from swarmproof.workloads.ledger.recording.untracked import UNTRACKED
 
 if TYPE_CHECKING:
     from locust.env import Environment
-
-    from swarmproof.workloads.ledger.ledger import Ledger
 
 CONCURRENT_LOOKUPS: Final = 8
 #: For how long a read may go on without finding a further write, and what each write adds to that.
@@ -90,7 +89,7 @@ class Snapshot:
 class Reader:
     """The reader of one ledger in one test. Its methods raise whatever the user's functions raise."""
 
-    def __init__(self, ledger: Ledger, environment: Environment) -> None:
+    def __init__(self, ledger: DeclaredLedger, environment: Environment) -> None:
         self.ledger = origin = ledger
         #: The time that the ledgers before it have for their work.
         self.lead_s = 0.0
@@ -364,7 +363,7 @@ class Reader:
         )
 
 
-def check_codes(ledger: Ledger, client: ReadClient) -> None:
+def check_codes(ledger: DeclaredLedger, client: ReadClient) -> None:
     """Refuse the error codes that no user of this test can get. The users are unknown when a ledger is declared."""
     codes = (ledger.acknowledged_codes | ledger.refused_codes) - set(map(str, range(200, 600)))
     if codes and not client.protocol_users:

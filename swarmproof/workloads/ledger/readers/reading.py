@@ -4,7 +4,7 @@ import functools
 import time
 from collections.abc import Collection, Sequence
 from itertools import chain
-from typing import TYPE_CHECKING, ClassVar, Final
+from typing import ClassVar, Final
 
 import gevent
 
@@ -17,6 +17,7 @@ from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.ledgers import LedgerLog, OutsideRequests, Reading
 from swarmproof.records.histories.operations import OK
 from swarmproof.records.run.faults import read_faults
+from swarmproof.workloads.ledger.readers.declared import DeclaredLedger
 from swarmproof.workloads.ledger.readers.delays import DelayMeter, Drain
 from swarmproof.workloads.ledger.readers.proof import Proof, proof_problem
 from swarmproof.workloads.ledger.readers.read_client import RECOVERY_S, BrokenReader, problem_of
@@ -34,9 +35,6 @@ from swarmproof.workloads.ledger.readers.reader import Reader, Snapshot
 from swarmproof.workloads.ledger.recording.untracked import UNTRACKED
 from swarmproof.workloads.ledger.request_paths import matches, shape_of
 lazy from swarmproof.workloads.ledger.readers.rehearsal import rehearse_reads
-
-if TYPE_CHECKING:
-    from swarmproof.workloads.ledger.ledger import Ledger
 
 PROCESS: Final = "ledger-reads"
 POLL_S: Final = 0.5
@@ -439,7 +437,7 @@ class LedgerFinalReader(FinalReader):
     """Declares, proves and reads all ledgers."""
 
     kind = "ledgers"
-    ledgers: ClassVar[dict[str, Ledger]] = {}
+    ledgers: ClassVar[dict[str, DeclaredLedger]] = {}
     #: The log of the current test, until its final read has ended.
     _open_log: ClassVar[EventLog | None] = None
 
@@ -541,7 +539,7 @@ class LedgerFinalReader(FinalReader):
                 gevent.sleep(max(POLL_S - repeats_s, (time.monotonic() - began) / 50))
 
 
-def register(ledger: Ledger) -> None:
+def register(ledger: DeclaredLedger) -> None:
     """Have the ledger read in every test from now on."""
     LedgerFinalReader.ledgers[ledger.name] = ledger
     READERS.add(LedgerFinalReader)

@@ -26,7 +26,7 @@ from swarmproof.records.histories.entry_values import Values
 from swarmproof.records.histories.ledgers import LedgerLog, as_text
 from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.records.run.traffic import address_of
-from swarmproof.workloads.ledger.readers.read_times import note_block
+from swarmproof.workloads.ledger.read_times import note_block
 from swarmproof.workloads.ledger.recording.attempts import (
     BlockAttempt,
     Statuses,

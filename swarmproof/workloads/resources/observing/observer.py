@@ -31,10 +31,11 @@ from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.workloads.ledger.recording.edits import Edit
 from swarmproof.workloads.ledger.recording.write import MAX_KEY_LENGTH, WATCHED_BLOCKS, Write
 from swarmproof.workloads.ledger.request_paths import matches, shape_of
+from swarmproof.workloads.ledger.tokens import is_token
 from swarmproof.workloads.resources.api import ABSENT, Exchange, Unproved, headers_of
 from swarmproof.workloads.resources.clients import WRITING, Call, sent_media_type
 from swarmproof.workloads.resources.declaration import Declaration
-from swarmproof.workloads.resources.documents import MISSING, is_token, trait_of, value_at
+from swarmproof.workloads.resources.documents import MISSING, trait_of, value_at
 from swarmproof.workloads.resources.endpoint import Request, filled_path
 from swarmproof.workloads.resources.listing import listed_ids, rows_in
 from swarmproof.workloads.resources.logins import Login, mail

@@ -12,8 +12,9 @@ from swarmproof.core.json_members import leaves
 from swarmproof.core.redaction import redact
 from swarmproof.records.histories import resource_notes as notes
 from swarmproof.workloads.ledger.request_paths import matches, shape_of
+from swarmproof.workloads.ledger.tokens import is_token
 from swarmproof.workloads.resources.declaration import Declaration
-from swarmproof.workloads.resources.documents import is_token, trait_of
+from swarmproof.workloads.resources.documents import trait_of
 from swarmproof.workloads.resources.routes import key_of
 
 #: A process remembers so many references, and as many texts and cursors.

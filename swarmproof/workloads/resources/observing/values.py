@@ -6,7 +6,8 @@ from typing import Any, Final
 
 from swarmproof.records.histories.entry_values import MAX_FIELDS
 from swarmproof.records.histories.resource_notes import UNWRAPPED
-from swarmproof.workloads.resources.documents import MISSING, is_token, members, texts_in, unwrapped, value_at
+from swarmproof.workloads.ledger.tokens import is_token
+from swarmproof.workloads.resources.documents import MISSING, members, texts_in, unwrapped, value_at
 from swarmproof.workloads.resources.endpoint import Endpoint
 from swarmproof.workloads.resources.fields import Field
 from swarmproof.workloads.resources.media import as_text

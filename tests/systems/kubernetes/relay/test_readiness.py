@@ -40,7 +40,7 @@ def find_way(node, monkeypatch):
     monkeypatch.setattr(entrances, "time", node)
     monkeypatch.setattr(forwarding, "time", node)
     monkeypatch.setattr(forwarding, "RelayJob", lambda *_: node)
-    monkeypatch.setattr(forwarding.preflight, "require", lambda *_: None)
+    monkeypatch.setattr(forwarding, "require", lambda *_: None)
     web = service("web", clusterIP="127.0.0.1")
     definition = Definition(None, "shop", [workload("web"), web], ())
     definition.relay, definition.used_ports = True, {("web", 80)}

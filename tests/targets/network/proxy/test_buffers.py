@@ -11,9 +11,9 @@ from contextlib import ExitStack, suppress
 import pytest
 
 from swarmproof.targets.network.proxy import buffers
-from swarmproof.targets.network.proxy.pipeline import Pipeline
 from swarmproof.targets.network.proxy.toxics import parse_toxics
 from swarmproof.targets.network.proxy.toxics.http import ActiveRule, split_http
+from swarmproof.targets.network.proxy.toxics.pipeline import Pipeline
 from swarmproof.targets.network.proxy.toxics.swap import Exchange
 from tests.support.processes import CONDITION_DEADLINE_S, wait_until
 from tests.targets.network.proxy.conftest import RunningLink, receive

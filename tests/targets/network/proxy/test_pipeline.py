@@ -6,8 +6,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from swarmproof.protocols.frames import FrameDecoder, encode_frame
-from swarmproof.targets.network.proxy.pipeline import FrameTracker, Pipeline
 from swarmproof.targets.network.proxy.toxics import parse_toxics
+from swarmproof.targets.network.proxy.toxics.pipeline import FrameTracker, Pipeline
 from swarmproof.targets.network.proxy.toxics.swap import Exchange
 
 LATER_S = 1000.0

@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 
 from swarmproof.targets.base import LOOPBACK
-from swarmproof.targets.network.links import OTHERS, LinkControl, LinkPlan, link_name
+from swarmproof.targets.network.link_names import OTHERS, link_name
+from swarmproof.targets.network.links import LinkControl, LinkPlan
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.runtime.process import ChildProcess
 from swarmproof.targets.runtime.sockets.ports import free_ports

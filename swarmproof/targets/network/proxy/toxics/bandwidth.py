@@ -6,7 +6,7 @@ from swarmproof.targets.network.proxy.toxics.kind import Kind, Toxic
 from swarmproof.targets.network.proxy.toxics.values import parse_bytes
 
 if TYPE_CHECKING:
-    from swarmproof.targets.network.proxy.pipeline import Pipeline
+    from swarmproof.targets.network.proxy.toxics.pipeline import Pipeline
 
 # The rate is kept in steps of this length: smooth, and not a timer per byte.
 STEP_S = 0.02

@@ -11,7 +11,7 @@ from swarmproof.records.periods import parse_duration_s
 from swarmproof.targets.network.proxy.toxics.values import parse_share
 
 if TYPE_CHECKING:
-    from swarmproof.targets.network.proxy.pipeline import Pipeline
+    from swarmproof.targets.network.proxy.toxics.pipeline import Pipeline
 
 #: `up` is from the one who dials to the one who listens (requests), `down` is the way back (replies).
 Direction = Literal["up", "down"]

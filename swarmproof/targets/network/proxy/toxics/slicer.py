@@ -7,7 +7,7 @@ from swarmproof.targets.network.proxy.toxics.kind import Kind, Toxic
 from swarmproof.targets.network.proxy.toxics.values import parse_bytes
 
 if TYPE_CHECKING:
-    from swarmproof.targets.network.proxy.pipeline import Pipeline
+    from swarmproof.targets.network.proxy.toxics.pipeline import Pipeline
 
 
 class Slicer(Kind):

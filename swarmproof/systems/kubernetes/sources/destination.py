@@ -6,7 +6,7 @@ from functools import cached_property
 from typing import Final, NamedTuple
 
 from swarmproof.core.listing import name_some
-from swarmproof.systems.kubernetes.copying.kinds import KINDS
+from swarmproof.systems.kubernetes.sources.kinds import KINDS
 from swarmproof.targets.kubernetes_api import ApiError, Cluster
 from swarmproof.targets.runtime.errors import TargetError
 

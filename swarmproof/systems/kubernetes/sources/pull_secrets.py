@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import Final, NamedTuple
 
 from swarmproof.core.redaction import remember_secret
-from swarmproof.systems.kubernetes.copying.manifests import tables_in
+from swarmproof.systems.kubernetes.sources.manifests import tables_in
 from swarmproof.targets.kubernetes_api import Cluster, Object
 from swarmproof.targets.runtime.errors import TargetError
 

@@ -18,8 +18,8 @@ from swarmproof.core.redaction import redact
 from swarmproof.core.redaction.known import forget
 from swarmproof.supervisor.plan.errors import PlanError
 from swarmproof.supervisor.plan.schema import load_plan
-from swarmproof.systems.kubernetes.copying.manifests import read_manifests
-from swarmproof.systems.kubernetes.copying.rendering import FRESH_NAMESPACE
+from swarmproof.systems.kubernetes.sources.manifests import read_manifests
+from swarmproof.systems.kubernetes.sources.rendering import FRESH_NAMESPACE
 from tests.support.console import assert_exit
 from tests.support.leftovers import swarmproof
 from tests.support.real_runs import real_run

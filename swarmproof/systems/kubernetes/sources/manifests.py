@@ -9,9 +9,9 @@ from typing import Any, Final
 from swarmproof.core.redaction import remember, remember_secret
 from swarmproof.core.redaction.known import remember_declared, sparing
 from swarmproof.core.text_files import open_text
-from swarmproof.systems.kubernetes.copying.destination import Destination
-from swarmproof.systems.kubernetes.copying.documents import DocumentError, parse_documents
-from swarmproof.systems.kubernetes.copying.rendering import FRESH_NAMESPACE, HelmOptions, is_chart, recipes_in, render
+from swarmproof.systems.kubernetes.sources.destination import Destination
+from swarmproof.systems.kubernetes.sources.documents import DocumentError, parse_documents
+from swarmproof.systems.kubernetes.sources.rendering import FRESH_NAMESPACE, HelmOptions, is_chart, recipes_in, render
 from swarmproof.targets.kubernetes_api import Object
 
 SUFFIXES: Final = (".yaml", ".yml", ".json")

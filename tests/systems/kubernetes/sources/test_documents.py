@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from swarmproof.systems.kubernetes.copying.documents import DocumentError, parse_documents
-from swarmproof.systems.kubernetes.copying.manifests import read_file
+from swarmproof.systems.kubernetes.sources.documents import DocumentError, parse_documents
+from swarmproof.systems.kubernetes.sources.manifests import read_file
 from tests.systems.kubernetes.target_manifests import named, write_kubeconfig
 
 HEAD = "apiVersion: example.test/v1\nkind: Thing\nmetadata: {name: x}\n"

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Final
 
-from swarmproof.servers.bugs import raft_log, raft_replies
+from swarmproof.servers.raft.bugs import raft_log, raft_replies
 from swarmproof.servers.raft.node import RaftNode
 
 BUGS: Final[Mapping[str, type[RaftNode]]] = {

@@ -15,8 +15,8 @@ from typing import Any, Final, NamedTuple
 
 from swarmproof.core.redaction import redact, remember
 from swarmproof.core.text_files import open_text
-from swarmproof.systems.kubernetes.copying.destination import Destination
-from swarmproof.systems.kubernetes.copying.documents import DocumentError, parse_documents
+from swarmproof.systems.kubernetes.sources.destination import Destination
+from swarmproof.systems.kubernetes.sources.documents import DocumentError, parse_documents
 
 CHART: Final = "Chart.yaml"
 KUSTOMIZATIONS: Final = ("kustomization.yaml", "kustomization.yml", "Kustomization")

@@ -1,1 +1,0 @@
-"""Bugs on purpose, one class each, put into a reference server to see whether the judge notices."""
