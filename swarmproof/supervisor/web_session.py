@@ -16,7 +16,6 @@ from swarmproof.records.run.run_info import RunInfo, read_run_info
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.supervisor.live import LiveProgress
 from swarmproof.supervisor.performance_report import print_performance_report
-from swarmproof.supervisor.plan.main_job import has_room_for
 from swarmproof.supervisor.plan.schema import Plan
 from swarmproof.supervisor.run_facts import facts_at_start
 from swarmproof.supervisor.session import LOOK_AGAIN_S, Session
@@ -112,7 +111,7 @@ class WebSession(Session):
     def _fitted(self, run_time_s: float | None) -> tuple[Plan, list[ScheduledFault]]:
         faults = [fault.fitted(run_time_s) for fault in self._request.plan.fault]
         if self._request.launch.is_main_job:
-            faults = [fault for fault in faults if has_room_for(fault, run_time_s)]
+            faults = [fault for fault in faults if fault.fits_main_job(run_time_s)]
         plan = self._plan.model_copy(update={"fault": faults})
         return plan, build_schedule(plan.faults(), plan.seed, run_time_s)
 

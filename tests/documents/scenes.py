@@ -672,8 +672,8 @@ ELSEWHERE = {
     "tests/web/test_page.py::test_when_the_test_has_ended_it_is_judged_and_the_report_can_be_opened",
     "SWARMPROOF_WEB_PASSWORD='a good one' locust -f locustfiles/envelope.py --web-login --web-base-path /load": "in a "
     "browser: tests/web/test_login.py::test_login_base_path_and_a_run_without_a_supervisor",
-    "locust --headless -u 20": "tests/load/process/preparation/test_main_job.py",
-    "locust": "tests/load/process/preparation/test_main_job.py",
+    "locust --headless -u 20": "tests/locustfiles/test_main_job.py",
+    "locust": "tests/locustfiles/test_main_job.py",
     **dict.fromkeys(
         (
             "swarmproof run plan.toml --expect-workers 4 --master-bind-host 10.0.0.5",
@@ -681,8 +681,8 @@ ELSEWHERE = {
         ),
         "tests/load/fleet/joining/test_runs.py",
     ),
-    "locust --master --headless -u 20 -t 30s --expect-workers 2": "tests/load/process/preparation/test_main_job.py",
-    "locust --worker": "tests/load/process/preparation/test_main_job.py",
+    "locust --master --headless -u 20 -t 30s --expect-workers 2": "tests/locustfiles/test_main_job.py",
+    "locust --worker": "tests/locustfiles/test_main_job.py",
     "make test TESTS=tests/judge": "is this suite, a part of it",
     "cd lines && swarmproof run plan.toml": "tests/commands/new/test_written.py::test_the_tests_that_it_writes_pass",
 }

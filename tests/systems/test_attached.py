@@ -13,12 +13,12 @@ import psutil
 import pytest
 from pydantic import ValidationError
 
+from swarmproof.commands.main_job import MainJob, adjusted_plan
 from swarmproof.protocols.f00d import Packet, encode_packet
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run.resources import SHORTEST_SAMPLE_S
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.servers.raft.options import PEER_PORT_OFFSET
-from swarmproof.supervisor.plan.main_job import Job, plan_text
 from swarmproof.supervisor.plan.schema import parse_plan
 from swarmproof.supervisor.supervisor import Supervisor
 from swarmproof.targets.runtime.agent.folder import FOLDER_VARIABLE, SECRET_VARIABLE, AgentFolder
@@ -217,7 +217,7 @@ def test_a_cluster_is_partitioned_and_then_gets_its_own_peers_back(stack: Stack)
 def test_the_main_job_controls_a_cluster_whose_nodes_all_have_agents(stack: Stack, agents: list, kills: int) -> None:
     for host in agents:
         AgentFolder.of(host).path.mkdir(parents=True)
-    plan = parse_plan(plan_text(Job({"kv_host": "kv://a:1,b:2,c:3", "f00d_host": "tcp://d:4"})), "job")
+    plan = parse_plan(adjusted_plan(MainJob({"kv_host": "kv://a:1,b:2,c:3", "f00d_host": "tcp://d:4"})).text, "job")
     assert [table.attach for table in plan.target] == ["kv://a:1,b:2,c:3"] * kills
     assert len(plan.fault) == kills
 

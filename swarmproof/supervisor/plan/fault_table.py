@@ -33,6 +33,8 @@ FAULT_OPTIONS: Final = (
 
 #: A share of the run time refers to this length if the load has none.
 NOMINAL_RUN_TIME_S: Final = 25.0
+#: A shorter test of the main job is too short for load, an election and the recovery.
+SHORTEST_WITH_KILL_S: Final = 5.0
 _SHARE: Final = re.compile(r"\s*([0-9]{1,2}(?:\.[0-9]{1,6})?)\s*%\s*")
 
 
@@ -83,6 +85,10 @@ class FaultTable(BaseModel):
     def follows_run_time(self) -> bool:
         """Whether `at` was written as a share, such as "40%"."""
         return self._relative is not None
+
+    def fits_main_job(self, run_time_s: float | None) -> bool:
+        """Whether the main job injects it. One with a fixed time is always due, so that a run cannot pass without."""
+        return not self.follows_run_time or run_time_s is None or run_time_s >= SHORTEST_WITH_KILL_S
 
     def fitted(self, run_time_s: float | None) -> Self:
         """Return the fault as it is injected into a load of this length. In a short load, it is shorter too."""

@@ -1,6 +1,6 @@
 """`resend_ratio` on constructed records. Each class has its own server, and sends 600 requests in 30 s.
 
-tests/load/process/preparation/test_changed_main_job.py has its real runs.
+tests/locustfiles/test_changed_main_job.py has its real runs.
 """
 
 from collections import Counter

@@ -4,11 +4,11 @@ from pathlib import Path
 
 import pytest
 
+from swarmproof.commands.main_job import MainJob, adjusted_plan
 from swarmproof.supervisor.api.execution import open_plan
 from swarmproof.supervisor.plan import built_in, schema
 from swarmproof.supervisor.plan.built_in import MAIN_PLAN
 from swarmproof.supervisor.plan.errors import PlanError
-from swarmproof.supervisor.plan.main_job import Job, adjusted_plan
 from swarmproof.supervisor.plan.overrides import Overrides, override
 from swarmproof.supervisor.plan.schema import load_plan, parse_plan
 from swarmproof.supervisor.resolved import ResolvedPlan
@@ -32,7 +32,7 @@ def edited(tmp_path):
 
 
 def plan_of(hosts=HOSTS, **options):
-    return parse_plan(adjusted_plan(Job(dict(hosts), **options)).text, "job")
+    return parse_plan(adjusted_plan(MainJob(dict(hosts), **options)).text, "job")
 
 
 def kills_of(plan):
@@ -45,7 +45,7 @@ def kills_of(plan):
 )
 def test_the_run_time_moves_the_kill(run_time_s, kills):
     assert kills_of(plan_of(run_time_s=run_time_s)) == kills
-    assert len(adjusted_plan(Job(HOSTS, run_time_s=run_time_s)).warnings) == (not kills)
+    assert len(adjusted_plan(MainJob(HOSTS, run_time_s=run_time_s)).warnings) == (not kills)
 
 
 def test_the_run_time_of_swarmproof_run_moves_it_from_the_written_values():
@@ -94,7 +94,7 @@ def test_only_the_web_ui_pays_for_a_proxy(web, links):
     [(HOSTS | {"lines_host": None}, True), (HOSTS | {"lines_host": "tcp://elsewhere:1"}, False), (HOSTS, False)],
 )
 def test_a_further_server_is_started_only_for_its_class(edited, hosts, is_started):
-    job = Job(hosts, plan_file=edited(added=LINES), host_options=[*HOSTS, "lines_host"])
+    job = MainJob(hosts, plan_file=edited(added=LINES), host_options=[*HOSTS, "lines_host"])
     adjusted = adjusted_plan(job)
     names = [table.name for table in parse_plan(adjusted.text, "job").target]
     assert (("lines" in names), adjusted.warnings) == (is_started, [])
@@ -103,7 +103,7 @@ def test_a_further_server_is_started_only_for_its_class(edited, hosts, is_starte
 def test_a_class_without_a_server_is_refused_and_a_server_without_a_class_is_named(edited):
     with pytest.raises(PlanError, match="--lines-host"):
         plan_of(HOSTS | {"lines_host": None})
-    (warning,) = adjusted_plan(Job(HOSTS, plan_file=edited(added=LINES))).warnings
+    (warning,) = adjusted_plan(MainJob(HOSTS, plan_file=edited(added=LINES))).warnings
     assert "lines_host" in warning
 
 

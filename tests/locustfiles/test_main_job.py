@@ -175,7 +175,7 @@ def test_two_tests_in_the_web_ui(locust: Locust, run: RunDirectory) -> None:
 
 @pytest.mark.extended
 def test_the_supervisor_does_not_import_locust() -> None:
-    nodes = ast.walk(ast.parse(inspect.getsource(main_job)))
+    nodes = ast.walk(ast.parse(inspect.getsource(main_job).replace("lazy from", "from")))
     imports = [ast.unparse(node) for node in nodes if isinstance(node, ast.Import | ast.ImportFrom)]
     subprocess.run([sys.executable, "-c", "\n".join([*imports, "assert 'locust' not in sys.modules"])], check=True)
 
