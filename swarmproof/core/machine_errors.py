@@ -1,13 +1,13 @@
 """The errors by which the load generator's machine refuses a file, and their remedies.
 
-They are neither a bug of swarmproof nor a fault of the system under test. A harness error is stored as its sentence
-alone, so this module both words these errors and recognizes them again.
+They are neither a bug of swarmproof nor a fault of the system under test. An exception becomes a
+`MachineFailure`. Only logs and the stored harness errors have the sentence alone, which `remedy_in` recognizes.
 """
 
 import errno
 import os
 from collections.abc import Iterable
-from typing import Final
+from typing import Final, NamedTuple
 
 _MORE_SPACE: Final = "free space on that disk, and run again"
 _PERMISSION: Final = "give this user the permission for that path, and run again"
@@ -25,6 +25,20 @@ _CANNOT_WRITE: Final = "cannot write "
 _REFUSED: Final = "the load generator's machine refused a file: "
 
 
+class MachineFailure(NamedTuple):
+    #: What was refused, as the system says it.
+    reason: str
+    remedy: str
+
+    @property
+    def sentence(self) -> str:
+        return _REFUSED + self.reason
+
+    @property
+    def with_remedy(self) -> str:
+        return f"{self.sentence}; {self.remedy}"
+
+
 def remedy_for(number: int | None) -> str:
     """Return the next step after the error with this `errno`, or "" if it is not one of these."""
     return _REMEDIES.get(number or 0, "")
@@ -35,24 +49,32 @@ def cannot_write(what: object, error: OSError) -> str:
     return f"{_CANNOT_WRITE}{what}: {error.strerror or error}"
 
 
-def machine_failure(error: BaseException) -> str:
-    """Return the sentence for an exception of our own code, or "" if it is not one of these errors."""
-    if isinstance(error, OSError) and remedy_for(error.errno):
-        return f"{_REFUSED}{os.strerror(error.errno or 0)}" + (f" ({error.filename})" if error.filename else "")
+def machine_failure(error: BaseException) -> MachineFailure | None:
+    """Return what an exception of our own code means, or None if it is not one of these errors."""
+    if isinstance(error, OSError) and (remedy := _remedy(error.errno, has_path=bool(error.filename))):
+        path = f" ({error.filename})" if error.filename else ""
+        return MachineFailure(os.strerror(error.errno or 0) + path, remedy)
     if isinstance(error, ImportError) and (reason := os.strerror(errno.EMFILE)) in str(error):  # it has no `errno`
-        return _REFUSED + reason
-    return ""
+        return MachineFailure(reason, _REMEDIES[errno.EMFILE])
+    return None
 
 
-def failure_printed_as(line: str, *, is_ours: bool) -> str:
+def failure_printed_as(line: str, *, is_ours: bool) -> MachineFailure | None:
     """As `machine_failure`, for the last line of a traceback. In a script, only a lack of descriptors is one."""
-    numbers = _REMEDIES if is_ours else (errno.ENFILE, errno.EMFILE)
-    starts = (line.find(os.strerror(number)) for number in numbers)
-    return next((_REFUSED + line[start:] for start in starts if start >= 0), "")
+    for number in _REMEDIES if is_ours else (errno.ENFILE, errno.EMFILE):
+        _, reason, rest = line.partition(os.strerror(number))
+        if reason and (remedy := _remedy(number, has_path=rest.startswith(": "))):
+            return MachineFailure(reason + rest, remedy)
+    return None
+
+
+def _remedy(number: int | None, *, has_path: bool) -> str:
+    """Signals and sockets are refused with the same numbers as files, but without a path."""
+    return remedy_for(number) if has_path or number not in (errno.EACCES, errno.EPERM) else ""
 
 
 def failure_in(log: Iterable[str]) -> str:
-    """Return the first sentence of `machine_failure` in these lines, without its remedy, or ""."""
+    """Return the first sentence of a `MachineFailure` in these lines, without its remedy, or ""."""
     found = (line[line.index(_REFUSED) :] for line in log if _REFUSED in line)
     return next((text.removesuffix(f"; {remedy_in(text)}") for text in map(str.strip, found)), "")
 

@@ -21,7 +21,7 @@ def observe_thread_errors(current_run: Callable[[], RunDirectory]) -> Callable[[
                 append_observation(current_run(), raised.observation())
         finally:
             if arguments.exc_value and (failure := machine_failure(arguments.exc_value)):
-                print(f"error: {failure}", file=sys.stderr)
+                print(f"error: {failure.sentence}", file=sys.stderr)
             else:
                 previous(arguments)
 

@@ -8,7 +8,14 @@ import subprocess
 
 import pytest
 
-from swarmproof.core.machine_errors import cannot_write, failure_in, machine_failure, remedy_for, remedy_in
+from swarmproof.core.machine_errors import (
+    cannot_write,
+    failure_in,
+    failure_printed_as,
+    machine_failure,
+    remedy_for,
+    remedy_in,
+)
 from swarmproof.judge import judge, kinds
 from swarmproof.judge.answers import decide, harness_error
 from swarmproof.judge.finding import Finding
@@ -61,7 +68,17 @@ def test_only_other_errors_of_our_code_are_bugs(name):
         remedy_for(error.errno),
     )
     assert ("\n" in log_text(error, "ours")) == is_bug
-    assert failure_in([f"[time] ERROR: {log_text(error, 'ours')}"]) == machine_failure(error)
+    logged = failure_in([f"[time] ERROR: {log_text(error, 'ours')}"])
+    assert logged == ("" if is_bug else machine_failure(error).sentence)
+
+
+@pytest.mark.parametrize(("name", "is_bug"), [("EPERM", True), ("EACCES", True), ("EMFILE", False), ("ENOSPC", False)])
+def test_a_refused_signal_or_socket_is_no_refused_file(name, is_bug):
+    errors, error = InternalErrors(), OSError(number := getattr(errno, name), os.strerror(number))
+    errors.add(error)
+    assert [one.observation().kind for one in errors.take()] == [INTERNAL_ERROR if is_bug else MACHINE_FAILURE]
+    assert ("\n" in log_text(error, "ours")) == is_bug
+    assert (failure_printed_as(f"OSError: {error}", is_ours=True) is None) == is_bug
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
 
-from swarmproof.core.machine_errors import machine_failure, remedy_in
+from swarmproof.core.machine_errors import machine_failure
 from swarmproof.load.tracking.exception_state import exception_state
 from swarmproof.records.run.internal_errors import InternalError, line_of
 
@@ -79,7 +79,7 @@ internal_errors: Final = InternalErrors()
 def log_text(error: BaseException, heading: str) -> str:
     """Return an exception's traceback, or one line if our code has only met a failure of the machine."""
     if is_internal(error) and (failure := machine_failure(error)):
-        return f"{failure}; {remedy_in(failure)}"
+        return failure.with_remedy
     return f"{heading}\n{''.join(traceback.format_exception(error))}"
 
 

@@ -4,7 +4,7 @@ import os
 import traceback
 from typing import Final, NamedTuple
 
-from swarmproof.core.machine_errors import machine_failure, remedy_in
+from swarmproof.core.machine_errors import machine_failure
 from swarmproof.records.run.load_kinds import INTERNAL_ERROR, MACHINE_FAILURE
 from swarmproof.records.run.observations import Observation
 
@@ -15,17 +15,19 @@ class InternalError(NamedTuple):
     #: The file name and line number at which it was raised.
     line: str
     text: str
+    #: The next step if the machine has refused a file, which is no bug of ours; otherwise "".
+    remedy: str = ""
 
     @classmethod
     def of(cls, error: BaseException, opening: str) -> InternalError:
         line, message = line_of(error), message_of(error)[:_MAX_TEXT_CHARS]
-        text = f"{opening} {type(error).__name__} at {line}: {message}"
-        return cls(line, machine_failure(error) or text)
+        if failure := machine_failure(error):
+            return cls(line, failure.sentence, failure.remedy)
+        return cls(line, f"{opening} {type(error).__name__} at {line}: {message}")
 
     def observation(self) -> Observation:
-        """A file that the machine refuses is no bug of ours."""
-        remedy = remedy_in(self.text)
-        return Observation(MACHINE_FAILURE if remedy else INTERNAL_ERROR, self.line, self.text, next_step=remedy)
+        kind = MACHINE_FAILURE if self.remedy else INTERNAL_ERROR
+        return Observation(kind, self.line, self.text, next_step=self.remedy)
 
 
 def message_of(error: BaseException) -> str:

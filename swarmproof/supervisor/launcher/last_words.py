@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from pathlib import PurePath
 from typing import Final
 
-from swarmproof.core.machine_errors import failure_printed_as, remedy_in
+from swarmproof.core.machine_errors import failure_printed_as
 from swarmproof.records.loads.load import LoadError
 
 _RAISED: Final = re.compile(r"(?:\w+\.)*[A-Z]\w*(?:Error|Exception|Exit|Interrupt|Warning)(?:: .*)?")
@@ -56,7 +56,7 @@ def why_not_loaded(lines: Sequence[str], image: str = "") -> str:
         )
     is_ours = not any(_involves_locustfile(PurePath(place[1])) for place in places)
     if failure := failure_printed_as(raised, is_ours=is_ours):
-        return f"{failure}; {remedy_in(failure)}"
+        return failure.with_remedy
     if is_ours:
         return (
             f"swarmproof or Locust failed, outside the locustfile: {raised} ({where}); "

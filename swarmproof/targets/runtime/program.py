@@ -8,7 +8,7 @@ lazy from rich.console import Console
 
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INTERRUPTED, EXIT_TERMINATED
 from swarmproof.core.fleet_key import FleetKeyError, take_key
-from swarmproof.core.machine_errors import machine_failure, remedy_for, remedy_in
+from swarmproof.core.machine_errors import machine_failure
 from swarmproof.core.portable.text import escape_unencodable
 from swarmproof.core.redaction import remember_process
 from swarmproof.core.redaction.streams import redact_writes
@@ -83,10 +83,11 @@ def _run_command(program: Callable[[], None], user_errors: Callable[[], Errors])
         elif not is_out_of_memory(error) and (of_plugin := plugin_failure(error)):
             message = of_plugin
         elif isinstance(error, OSError):  # a missing permission, a full disk
+            failure = machine_failure(error)
             problem = f"{error.strerror or error}" + (f" ({error.filename})" if error.filename else "")
-            message = "; ".join(filter(None, (problem, remedy_for(error.errno))))
+            message = "; ".join(filter(None, (problem, failure.remedy if failure else "")))
         elif failure := machine_failure(error):
-            message = f"{failure}; {remedy_in(failure)}"
+            message = failure.with_remedy
         else:
             raise
         Console(stderr=True, highlight=False, soft_wrap=True, markup=False, emoji=False).print(f"error: {message}")

@@ -33,7 +33,7 @@ def send_to_master(environment: Environment) -> None:
 
     def add_to_report(data: dict[str, Any], **_: Any) -> None:
         if errors := internal_errors.take():
-            data[_REPORT_KEY] = [(error.line, redact(error.text)) for error in errors]
+            data[_REPORT_KEY] = [(error.line, redact(error.text), error.remedy) for error in errors]
 
     environment.events.report_to_master.add_listener(add_to_report)
     _stop_surviving_users(environment)
@@ -103,7 +103,7 @@ class ErrorReports:
         self._add(internal_errors.take())
 
     def _on_worker_report(self, data: dict[str, Any], **_: Any) -> None:
-        self._add([InternalError(str(line), str(text)) for line, text in data.get(_REPORT_KEY, ())])
+        self._add([InternalError(*map(str, fields)) for fields in data.get(_REPORT_KEY, ())])
 
     def _add(self, errors: list[InternalError]) -> None:
         for error in errors:
