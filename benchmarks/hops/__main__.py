@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks.hops.watching import Traffic, watch
-from swarmproof.report.hops.figures import Means
+from swarmproof.report.hops.figures import HopMeans
 from swarmproof.supervisor.watch.traffic_watch import STORM_CPU_SHARE
 
 BUDGET: Final = 0.02
@@ -42,7 +42,7 @@ def main() -> int:
     for title, traffic, allowed in (ROWS[name] for name in arguments.rows):
         with tempfile.TemporaryDirectory() as folder:
             watched = watch(traffic, Path(folder), arguments.seconds)
-        means = Means(watched.rows)
+        means = HopMeans(watched.rows)
         missed |= watched.core_share > allowed
         recorded = "not counted" if traffic.unix else f"{means.into('server').calls_per_s:,.0f}"
         calls = f"{recorded} / {watched.calls_per_s:,.0f}"

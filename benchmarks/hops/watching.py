@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from swarmproof.records.hops import Layout, Row, read_hops
+from swarmproof.records.hops import HopRow, ServiceLayout, read_hops
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.supervisor.supervisor import Supervisor
 from swarmproof.supervisor.watch.traffic_watch import TrafficWatch
@@ -29,7 +29,7 @@ class Watched(NamedTuple):
     run: RunDirectory
     #: Of the watch's thread, in the kernel and outside.
     core_share: float
-    rows: Sequence[Row]
+    rows: Sequence[HopRow]
     #: By the caller's log, in the time of the rows.
     calls_per_s: float
     opened_per_s: float
@@ -47,7 +47,7 @@ def watch(traffic: Traffic, folder: Path, seconds: float) -> Watched:
         supervisor.start(needs_control=False)
         others = set(threading.enumerate())
         watcher = TrafficWatch(
-            supervisor, [], Layout({"server": "command", "caller": "command"}, {"server": ["caller"]})
+            supervisor, [], ServiceLayout({"server": "command", "caller": "command"}, {"server": ["caller"]})
         )
         with watcher:
             (thread,) = (thread for thread in set(threading.enumerate()) - others if thread.name == "traffic")

@@ -8,7 +8,7 @@
 The two are never mixed (as in h11): a local error is raised where the mistake is made; a remote one is
 *recorded*, because a hostile byte must not blow up a loop that serves a thousand other connections.
 
-The contract of every stream decoder in this room:
+The contract of every stream decoder in this package:
 
     messages = decoder.receive_data(data)   # never raises on remote bytes
     if decoder.error is not None: ...       # close this connection, keep the others

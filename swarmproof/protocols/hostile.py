@@ -112,7 +112,7 @@ Attack = Generator[Action, Answer, Outcome]
 
 
 class Wire(Protocol):
-    """The one connection of an attack; what a room with sockets provides."""
+    """The one connection of an attack; the caller, which has the sockets, provides it."""
 
     def act(self, action: Action) -> Answer:
         """Do it and say what came of it; never raises for what a server does."""

@@ -1,8 +1,8 @@
 """``hops.jsonl``: for each second, the calls on each hop. A *hop* is all connections of one caller to one service.
 
-The first line is a `Layout`, and each further one a `Row`. Services have the names of the plan's targets, or else
-their address. Times are the supervisor's monotonic clock. Rows are only appended, until a long run has so many that
-older ones are joined.
+The first line is a `ServiceLayout`, and each further one a `HopRow`. Services have the names of the plan's targets, or
+else their address. Times are the supervisor's monotonic clock. Rows are only appended, until a long run has so many
+that older ones are joined.
 """
 
 import json
@@ -42,7 +42,7 @@ class Hop(NamedTuple):
     callee: str
 
 
-class Instances(NamedTuple):
+class HopInstances(NamedTuple):
     """The instances at the ends of a connection. "" stands for a service's only one, and for one that is not known."""
 
     caller: str = ""
@@ -82,7 +82,7 @@ class HopFigures:
     #: `unanswered` by age; see `FIRST_AGE_MS`.
     ages: list[float] = field(default_factory=list)
     #: The parts of these figures for which an instance is known.
-    by_instance: dict[Instances, HopFigures] = field(default_factory=dict)
+    by_instance: dict[HopInstances, HopFigures] = field(default_factory=dict)
 
     @property
     def all_connections(self) -> float:
@@ -96,7 +96,7 @@ class HopFigures:
         for instances, part in other.by_instance.items():
             self.add_part(instances, part, weight)
 
-    def add_part(self, instances: Instances, part: HopFigures, weight: float = 1.0) -> None:
+    def add_part(self, instances: HopInstances, part: HopFigures, weight: float = 1.0) -> None:
         """Add to `by_instance` only."""
         if instances not in self.by_instance:
             self.by_instance[instances] = HopFigures()
@@ -129,7 +129,7 @@ def age_class(age_ms: int) -> int:
 
 
 @dataclass(slots=True)
-class Row:
+class HopRow:
     begin_ns: int
     end_ns: int
     hops: dict[Hop, HopFigures] = field(default_factory=dict)
@@ -148,7 +148,7 @@ class Row:
         return {"ns": [self.begin_ns, self.end_ns], "hops": hops} | {key: one for key, one in optional.items() if one}
 
     @classmethod
-    def from_json(cls, stored: Mapping[str, Any]) -> Row:
+    def from_json(cls, stored: Mapping[str, Any]) -> HopRow:
         begin_ns, end_ns = map(int, stored["ns"])
         if end_ns <= begin_ns:
             raise ValueError("a row has no length")
@@ -169,7 +169,7 @@ def _without_zeros(figures: HopFigures) -> dict[str, Any]:
 def _figures_from(stored: Mapping[str, Any]) -> HopFigures:
     numbers = {name: _amount(stored[name]) for name in (*_ADDITIVE, "oldest_s") if name in stored}
     parts = {
-        Instances(str(caller), str(callee)): _figures_from(part)
+        HopInstances(str(caller), str(callee)): _figures_from(part)
         for caller, callee, part in stored.get("by_instance", ())
     }
     return HopFigures(**numbers, ages=list(map(_amount, stored.get("ages", ()))), by_instance=parts)
@@ -181,7 +181,7 @@ def _amount(value: Any) -> float:
     return number
 
 
-def joined(rows: Sequence[Row]) -> Row:
+def joined(rows: Sequence[HopRow]) -> HopRow:
     """Return the means of some rows, each weighted by its length. A store's activity is that with most lock waits."""
     total_s = sum(row.length_s for row in rows)
     hops: dict[Hop, HopFigures] = defaultdict(HopFigures)
@@ -191,11 +191,11 @@ def joined(rows: Sequence[Row]) -> Row:
             hops[hop].add(figures, row.length_s / total_s)
         for name, activity in row.stores.items():
             stores[name] = max(activity, stores.get(name, activity), key=lambda one: one.waiting_for_locks)
-    return Row(rows[0].begin_ns, rows[-1].end_ns, dict(hops), stores, any(row.is_thinned for row in rows))
+    return HopRow(rows[0].begin_ns, rows[-1].end_ns, dict(hops), stores, any(row.is_thinned for row in rows))
 
 
 @dataclass(frozen=True)
-class Layout:
+class ServiceLayout:
     """What the plan says about its services."""
 
     #: Name -> kind.
@@ -209,12 +209,12 @@ class Layout:
 class HopLog:
     """Writes the file. It never raises OSError: a run does not fail for lack of it."""
 
-    def __init__(self, run: RunDirectory, layout: Layout) -> None:
+    def __init__(self, run: RunDirectory, layout: ServiceLayout) -> None:
         self._path, self._layout = run.file(HOPS_JSONL), layout
-        self.rows: list[Row] = []
+        self.rows: list[HopRow] = []
         self._rewrite()
 
-    def append(self, row: Row) -> None:
+    def append(self, row: HopRow) -> None:
         if self._layout.unavailable:
             return
         self.rows.append(row)
@@ -232,7 +232,7 @@ class HopLog:
 
     def give_up(self, why: str) -> None:
         """Rows that end early could be taken for the end of the load, so they are dropped."""
-        self._layout, self.rows = Layout(self._layout.services, unavailable=why), []
+        self._layout, self.rows = ServiceLayout(self._layout.services, unavailable=why), []
         self._rewrite()
 
     def _rewrite(self) -> None:
@@ -245,7 +245,7 @@ def _line(record: Mapping[str, Any]) -> str:
     return json.dumps(record, separators=(",", ":")) + "\n"
 
 
-def _fewer(rows: list[Row]) -> list[Row]:
+def _fewer(rows: list[HopRow]) -> list[HopRow]:
     """Join pairs of neighbours, first those that are short and have the fewest unanswered calls."""
     middle = rows[_FIRST_ROWS:-_LAST_ROWS]
     while (surplus := _FIRST_ROWS + len(middle) + _LAST_ROWS - MAX_ROWS // 2) > 0:
@@ -261,13 +261,13 @@ def _fewer(rows: list[Row]) -> list[Row]:
 class HopRecord:
     """The rows of a run, in which connections that ended before their owner was seen have been given a caller."""
 
-    layout: Layout
-    rows: Sequence[Row] = ()
+    layout: ServiceLayout
+    rows: Sequence[HopRow] = ()
     #: The hops whose caller is inferred for some of their calls.
     inferred: frozenset[Hop] = frozenset()
 
     @classmethod
-    def of(cls, layout: Layout, rows: Sequence[Row]) -> HopRecord:
+    def of(cls, layout: ServiceLayout, rows: Sequence[HopRow]) -> HopRecord:
         shares = _likely_callers(layout, rows)
         inferred = frozenset(Hop(caller, callee) for callee, callers in shares.items() for caller in callers)
         return cls(layout, [_with_callers(row, shares) for row in interruptible(rows)], inferred)
@@ -281,7 +281,7 @@ class HopRecord:
         return replace(self, rows=rows)
 
 
-def _likely_callers(layout: Layout, rows: Iterable[Row]) -> dict[str, dict[str, float]]:
+def _likely_callers(layout: ServiceLayout, rows: Iterable[HopRow]) -> dict[str, dict[str, float]]:
     """Return for each service with unidentified calls the share of each caller in them, where that can be inferred."""
     opened: dict[str, Counter[str]] = defaultdict(Counter)
     kept: dict[Hop, float] = defaultdict(float)
@@ -306,7 +306,7 @@ def _likely_callers(layout: Layout, rows: Iterable[Row]) -> dict[str, dict[str, 
     return shares
 
 
-def _with_callers(row: Row, shares: Mapping[str, Mapping[str, float]]) -> Row:
+def _with_callers(row: HopRow, shares: Mapping[str, Mapping[str, float]]) -> HopRow:
     hops: dict[Hop, HopFigures] = defaultdict(HopFigures)
     for hop, figures in row.hops.items():
         callers = shares.get(hop.callee) if hop.caller == UNIDENTIFIED else None
@@ -316,7 +316,7 @@ def _with_callers(row: Row, shares: Mapping[str, Mapping[str, float]]) -> Row:
             is_visible = own != hop and own in row.hops and row.hops[own].connections > 0
             hops[own].add(replace(figures, connections=0.0) if is_visible else figures, share)
             hops[own].inferred_per_s += share * figures.calls_per_s * (own != hop)
-    return Row(row.begin_ns, row.end_ns, dict(hops), row.stores, row.is_thinned)
+    return HopRow(row.begin_ns, row.end_ns, dict(hops), row.stores, row.is_thinned)
 
 
 def read_hops(run: RunDirectory) -> HopRecord | None:
@@ -325,12 +325,12 @@ def read_hops(run: RunDirectory) -> HopRecord | None:
     try:
         first, *others = map(json.loads, interruptible(path.read_bytes().split(b"\n")[:-1]))
         HOPS_FORMAT.check(first, path)
-        layout = Layout(
+        layout = ServiceLayout(
             {str(name): str(kind) for name, kind in first["services"].items()},
             {str(name): list(map(str, callers)) for name, callers in first["callers"].items()},
             str(first["unavailable"]),
         )
-        return HopRecord.of(layout, list(map(Row.from_json, interruptible(others))))
+        return HopRecord.of(layout, list(map(HopRow.from_json, interruptible(others))))
     except FileNotFoundError:
         return None
     except (
@@ -343,4 +343,4 @@ def read_hops(run: RunDirectory) -> HopRecord | None:
         RecursionError,
         RunDirectoryError,
     ):
-        return HopRecord(Layout(unavailable=f"{HOPS_JSONL} cannot be read"))
+        return HopRecord(ServiceLayout(unavailable=f"{HOPS_JSONL} cannot be read"))

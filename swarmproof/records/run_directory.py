@@ -1,4 +1,4 @@
-"""The run directory: everything a run leaves behind, and the contract between all rooms.
+"""The run directory: everything that a run leaves behind, and the files through which its parts share facts.
 
 Users, supervisor, judge and report never call each other: they write and read files here. Every process of a
 run writes files of its own (``operations/<process>.msgpack`` and so on), so nothing is shared for writing and

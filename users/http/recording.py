@@ -15,7 +15,7 @@ from swarmproof.load.locust_adapter.environment.state import EnvironmentState
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.tracking.greenlet_state import greenlet_state
 from swarmproof.load.tracking.internal_errors import internal_errors
-from swarmproof.load.tracking.recorder import Recorded, recorder
+from swarmproof.load.tracking.recorder import RecordedStart, recorder
 from swarmproof.load.tracking.task_failures import note_task_failure
 from swarmproof.records.measurements.latency import FAILED, NO_RESPONSE, OK
 from swarmproof.records.measurements.metrics import TIME
@@ -148,7 +148,7 @@ class HttpRecording(Recording):
             response=response,
             context=context,
             exception=failure,
-            start_time=Recorded(epoch_s(call_ns)),
+            start_time=RecordedStart(epoch_s(call_ns)),
             url=url,
             **(extra or {}),
         )

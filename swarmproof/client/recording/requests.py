@@ -45,7 +45,7 @@ from swarmproof.load.tracking.call_outcomes import CallKind, CallOutcome
 from swarmproof.load.tracking.exception_state import exception_state
 from swarmproof.load.tracking.internal_errors import bookkeeping, internal_errors
 from swarmproof.load.tracking.lineage import note_loss
-from swarmproof.load.tracking.recorder import Recorded, recorder
+from swarmproof.load.tracking.recorder import RecordedStart, recorder
 from swarmproof.load.tracking.stream_life import waiting_since_ns
 from swarmproof.load.tracking.task_failures import note_task_failure
 from swarmproof.load.tracking.user_life import count_request, fail_task, life_of, note_request_name, sender_of
@@ -370,7 +370,7 @@ class Recording:
             response=response,
             context=self._context(),
             exception=None,
-            start_time=Recorded(EPOCH_OFFSET_S + call_ns / NS_PER_S),
+            start_time=RecordedStart(EPOCH_OFFSET_S + call_ns / NS_PER_S),
             url=self._url,
         )
 
@@ -431,7 +431,7 @@ class Recording:
             response=None,
             context=self._context(),
             exception=failure if self.explain is None else self.explain(failure),
-            start_time=Recorded(EPOCH_OFFSET_S + call_ns / NS_PER_S),
+            start_time=RecordedStart(EPOCH_OFFSET_S + call_ns / NS_PER_S),
             url=self._url,
         )
 

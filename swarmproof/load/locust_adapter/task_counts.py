@@ -22,7 +22,7 @@ from swarmproof.load.tracking.greenlet_state import GreenletState, greenlet_stat
 from swarmproof.load.tracking.internal_errors import bookkeeping
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.load.tracking.stream_life import is_counted
-from swarmproof.load.tracking.user_life import Lane, UserLife, count_diverted_block, fail_visit
+from swarmproof.load.tracking.user_life import TaskLane, UserLife, count_diverted_block, fail_visit
 from swarmproof.load.tracking.user_service import UserService
 from swarmproof.records.measurements.task_times import TaskEnd, TaskScope
 from swarmproof.records.service.control_counts import control_counts
@@ -111,15 +111,15 @@ def _begin_ns(state: GreenletState) -> int:
 
 
 @bookkeeping
-def _lane_of(greenlet: Any) -> Lane:
+def _lane_of(greenlet: Any) -> TaskLane:
     state = greenlet_state(greenlet)
     if state.lane is None:
-        state.lane, state.runs_tasks = Lane(), True
+        state.lane, state.runs_tasks = TaskLane(), True
     return state.lane
 
 
 @bookkeeping
-def _note_task(error: BaseException, name: str, lane: Lane) -> None:
+def _note_task(error: BaseException, name: str, lane: TaskLane) -> None:
     exception_state(error).task = name, task_name(lane.sequence.task) if lane.sequence else ""
 
 
@@ -143,7 +143,7 @@ def _end_by(error: BaseException, user: User, ordinary_end: Callable[[], TaskEnd
 
 
 @bookkeeping
-def _end_of(lane: Lane, service: UserService, served_ns: int, tried_ns: int) -> TaskEnd:
+def _end_of(lane: TaskLane, service: UserService, served_ns: int, tried_ns: int) -> TaskEnd:
     """Return how a task has ended, given the service's two times at its start, and note one that sent nothing.
 
     The times are compared by identity, because a coarse clock can give two requests the same value.

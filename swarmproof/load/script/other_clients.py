@@ -39,7 +39,7 @@ from swarmproof.load.tracking.greenlet_state import greenlet_state
 from swarmproof.load.tracking.internal_errors import internal_errors
 from swarmproof.load.tracking.latest_reply import LATEST_REPLY
 from swarmproof.load.tracking.lineage import note_failure, note_loss
-from swarmproof.load.tracking.recorder import Recorded, recorder
+from swarmproof.load.tracking.recorder import RecordedStart, recorder
 from swarmproof.load.tracking.stream_life import waiting_since_ns
 from swarmproof.load.tracking.task_failures import note_task_failure
 from swarmproof.load.tracking.user_life import (
@@ -106,9 +106,9 @@ class OthersRequests:
         if exception:
             mark_failure_reported(exception)
             failure_examples.add(request_type, name, exception, response, response_time)
-        if (exception or not isinstance(start_time, Recorded)) and attribute_of(response, "status_code") is None:
+        if (exception or not isinstance(start_time, RecordedStart)) and attribute_of(response, "status_code") is None:
             _keep_reply(request_type, name, response_time, response, exception)
-        if isinstance(start_time, Recorded):
+        if isinstance(start_time, RecordedStart):
             return
         took_ns = _ns(response_time, NS_PER_MS)
         # The clocks are read together and in this order, so that a delay here cannot date a reply before it arrived.

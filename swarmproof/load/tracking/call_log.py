@@ -25,7 +25,7 @@ _HOPS_SEARCHED: Final = 8
 _ANSWERS: Final = {2: ServerAnswer.REPLY, 3: ServerAnswer.REDIRECT}
 
 
-class Moment(IntEnum):
+class CallMoment(IntEnum):
     """When a listener is given a record. It is the same record each time, and the client completes it."""
 
     #: Its method and path are known.
@@ -34,13 +34,13 @@ class Moment(IntEnum):
     ENDED = auto()
 
 
-_BEGUN: Final = Moment.BEGUN
-_ENDED: Final = Moment.ENDED
+_BEGUN: Final = CallMoment.BEGUN
+_ENDED: Final = CallMoment.ENDED
 
 Listener = Callable[[CallOutcome], None]
 
 #: They are called in the greenlet that sends. Add one with `locust_adapter.attempts.subscription.subscribe`.
-LISTENERS: Final[dict[Moment, list[Listener]]] = {}
+LISTENERS: Final[dict[CallMoment, list[Listener]]] = {}
 #: The `CallLog` of each greenlet that is in a ledger's block. A process that has blocks also has listeners.
 OBSERVERS: Final[dict[Any, Any]] = {}
 #: The blocks whose refs are looked for in the requests of all greenlets, oldest first.

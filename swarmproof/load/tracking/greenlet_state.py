@@ -1,6 +1,6 @@
 """Everything that swarmproof stores on a greenlet. Add a field here instead of an attribute there.
 
-The protocols describe objects of `swarmproof.load`, which this layer cannot import.
+The protocols describe objects of higher layers, which this one cannot import.
 """
 
 from collections.abc import Callable
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from swarmproof.load.tracking.iterations import Iteration
     from swarmproof.load.tracking.scheduled_tasks import GreenletSchedule, TaskPart
     from swarmproof.load.tracking.stream_life import StreamLife
-    from swarmproof.load.tracking.user_life import Lane, UserLife
+    from swarmproof.load.tracking.user_life import TaskLane, UserLife
 
 
 class PoolGate(Protocol):
@@ -51,7 +51,7 @@ class GreenletState:
     #: The greenlet of its user. Set only in a test with a returning feed; see `locust_adapter.owners`.
     owner: Any = None
     #: Set by the greenlet's first task.
-    lane: Lane | None = None
+    lane: TaskLane | None = None
     #: Set only in scheduled tasks. Other requests are never late.
     task_part: TaskPart | None = None
     #: Set only if the script can read the numbers of iterations.

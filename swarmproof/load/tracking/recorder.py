@@ -14,7 +14,7 @@ from swarmproof.records.histories.operations import OperationLog
 from swarmproof.records.measurements.breakers import BreakerLog
 from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.measurements.histogram import GrowingHistogram
-from swarmproof.records.measurements.latency import LatencyLog, LatencyRecorder, warm_up
+from swarmproof.records.measurements.latency_recorder import LatencyLog, LatencyRecorder, warm_up
 from swarmproof.records.measurements.metrics import MetricRecorder
 from swarmproof.records.measurements.offered import Offered
 from swarmproof.records.measurements.request_names import RequestNames
@@ -33,7 +33,7 @@ class Gatherer(Protocol):
         ...
 
 
-class Recorded(float):
+class RecordedStart(float):
     """The `start_time` of a request event whose request its sender has recorded: listeners that record skip it."""
 
 

@@ -57,7 +57,7 @@ _OTHERS: Final = "other streams"
 _NOTE_EVERY_NS: Final = 200_000_000
 
 
-class _Times:
+class _StreamMetric:
     """One metric of one request name."""
 
     __slots__ = ("longest_ns", "series")
@@ -88,7 +88,7 @@ class _Times:
             recorder.evidence.streams.add_missing(self.series.name, at_least_ns, now_ns)
 
 
-class _Discarded(Series):
+class _DiscardedSeries(Series):
     __slots__ = ()
 
     def add(self, value: float) -> None:
@@ -96,10 +96,10 @@ class _Discarded(Series):
 
 
 #: For events that the script parses itself. They are seen when it reads them, which may be long after their arrival.
-_UNTIMED: Final = _Times(_Discarded("", TIME, ""))
+_UNTIMED: Final = _StreamMetric(_DiscardedSeries("", TIME, ""))
 
 
-class _Name:
+class _NamedStreams:
     """What the streams of one request name share. Short waits are added up here, which is all that most events cost."""
 
     __slots__ = ("first", "gaps", "has_heartbeats", "operation", "total", "until_ns", "waited_ns")
@@ -107,7 +107,7 @@ class _Name:
     def __init__(self, operation: str) -> None:
         self.operation = operation
         self.first, self.gaps, self.total = (
-            _Times(recorder.metrics.series(f"{kind} {operation}", TIME))
+            _StreamMetric(recorder.metrics.series(f"{kind} {operation}", TIME))
             for kind in ("first event", "event gap", "stream")
         )
         self.waited_ns = self.until_ns = 0
@@ -120,20 +120,20 @@ class _Name:
             self.waited_ns = self.until_ns = 0
 
 
-class _Streams:
+class _ProcessStreams:
     """The streams of this process."""
 
     def __init__(self) -> None:
         self.open: set[StreamLife] = set()
-        self._names: dict[str, _Name] = {}
+        self._names: dict[str, _NamedStreams] = {}
         self._metrics: Any = None
 
-    def name(self, operation: str) -> _Name:
+    def name(self, operation: str) -> _NamedStreams:
         if self._metrics is not recorder.metrics:
             self._metrics, self._names = recorder.metrics, {}
         if operation not in self._names and len(self._names) >= _MAX_NAMES:
             operation = _OTHERS
-        return self._names.get(operation) or self._names.setdefault(operation, _Name(operation))
+        return self._names.get(operation) or self._names.setdefault(operation, _NamedStreams(operation))
 
     def parts(self) -> Iterator[None]:
         """The recorder calls this before it flushes."""
@@ -142,7 +142,7 @@ class _Streams:
         return iter(())
 
 
-streams: Final = _Streams()
+streams: Final = _ProcessStreams()
 recorder.gatherers.add(streams)
 
 

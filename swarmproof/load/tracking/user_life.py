@@ -28,7 +28,7 @@ from swarmproof.records.service.routes import Destination, route_of
 redirect_listeners: Final[list[Callable[[str, str, Any, int], None]]] = []
 
 
-class Failure(NamedTuple):
+class UserFailure(NamedTuple):
     cause: EndCause
     detail: str
     at_ns: int
@@ -39,7 +39,7 @@ class Failure(NamedTuple):
         return redact(self.detail).strip().partition("\n")[0][:TEXT_KEPT]
 
 
-class Detour(NamedTuple):
+class RedirectStreak(NamedTuple):
     """A user's successes in a row that were redirected to a page which may not be their answer."""
 
     #: When the success before them ended, and when the last of them was counted.
@@ -49,7 +49,7 @@ class Detour(NamedTuple):
 
 
 @dataclass(slots=True)
-class Lane:
+class TaskLane:
     """One greenlet that runs a user's tasks. With `--depth`, a user has several."""
 
     #: Whether a request of the current task has failed.
@@ -74,7 +74,7 @@ class UserLife:
     #: Whether it has relied on a connection that lacked the requests of `on_start`.
     has_missed_start_requests: bool = False
     #: Its last failure. After the first task has begun, a successful request clears it.
-    failure: Failure | None = None
+    failure: UserFailure | None = None
     #: The name of its last failed request, and the value of `tasks` then.
     failed_request: tuple[str, int] = ("", -1)
     #: Set when the user begins to stop, because the requests of `on_stop` do not show why it stopped.
@@ -98,10 +98,10 @@ class UserLife:
     numbers: dict[str, Any] | None = None
     has_iterated: bool = False
     #: The latest one.
-    detour: Detour | None = None
+    detour: RedirectStreak | None = None
 
     def note_failed_request(self, operation: str) -> None:
-        self.failure = Failure(EndCause.FAILED_REQUEST, operation, monotonic_ns())
+        self.failure = UserFailure(EndCause.FAILED_REQUEST, operation, monotonic_ns())
         self.failed_request = operation, self.tasks
 
 
@@ -199,12 +199,12 @@ def _note_detour(life: UserLife, diversion: Diversion) -> None:
     since_ns = life.service.served_ns
     if life.detour and since_ns <= life.detour.until_ns:
         since_ns = life.detour.since_ns
-    life.detour = Detour(since_ns, monotonic_ns(), diversion)
+    life.detour = RedirectStreak(since_ns, monotonic_ns(), diversion)
 
 
 @bookkeeping
 def count_diverted_block(life: UserLife, name: str, served_ns: int, *, is_group: bool = False) -> None:
-    """Count a completed task or group if it was all within a `Detour`. `served_ns` is the service's at its start."""
+    """Count a completed task or group that lay within a `RedirectStreak`. `served_ns` is the service's at its start."""
     if (detour := life.detour) and detour.since_ns <= served_ns < life.service.served_ns <= detour.until_ns:
         recorder.evidence.diverted_samples.count_block(Block(name, is_group), detour.last)
 
@@ -252,7 +252,7 @@ def count_late_failure(life: UserLife | None, operation: str, class_name: str = 
 def count_raised_call(life: UserLife | None, error: Exception) -> None:
     """Count a call that raised without being reported."""
     if life is not None:
-        life.failure = Failure(EndCause.ERROR, type(error).__name__, monotonic_ns())
+        life.failure = UserFailure(EndCause.ERROR, type(error).__name__, monotonic_ns())
         recorder.evidence.load.classes[life.class_name].raised_calls += 1
         life.service.note_connection_failure(life.failure.detail, life.failure.at_ns, life.failure.at_ns)
 
@@ -291,7 +291,7 @@ def note_row(feed: str, *, is_given: bool, is_returning: bool = False) -> None:
         if is_given:
             life.feeds += (feed,)
         else:
-            life.failure = Failure(EndCause.NO_ROW, feed, monotonic_ns())
+            life.failure = UserFailure(EndCause.NO_ROW, feed, monotonic_ns())
     except Exception as error:
         internal_errors.add_and_log(error)
         raise
@@ -300,7 +300,7 @@ def note_row(feed: str, *, is_given: bool, is_returning: bool = False) -> None:
 def note_error(message: str) -> None:
     """Note an error that the script of the current user has logged."""
     if (life := life_of(getcurrent())) and not (life.failure and life.failure.cause is EndCause.FAILED_REQUEST):
-        life.failure = Failure(EndCause.ERROR, message, monotonic_ns())
+        life.failure = UserFailure(EndCause.ERROR, message, monotonic_ns())
 
 
 def ready_ns(user: object) -> int:

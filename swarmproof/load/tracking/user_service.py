@@ -29,7 +29,7 @@ _CONNECTION: Final = (InterruptionKind.CONNECTION, "")
 
 
 @dataclass(slots=True)
-class _Replies:
+class _RouteReplies:
     """The successes of one route. The limit of request names bounds the number of routes."""
 
     #: How many in a row have taken an ordinary time, and how long the slow one before them took.
@@ -89,7 +89,7 @@ class UserService:
         self.empty_tasks = 0
         #: Whether any reply ends the failures of all names. The engine does not know the names in a batch.
         self.has_one_route = False
-        self._replies: dict[str, _Replies] = {}
+        self._replies: dict[str, _RouteReplies] = {}
         self._rhythms: dict[str, Rhythm] = {}
         self._open: dict[_Key, Interruption] = {}
         #: The redirect of the reply that is noted next, with and without its ids folded.
@@ -165,7 +165,7 @@ class UserService:
             return
         self._wake(return_ns)
         route, self._name = self._route(name), name
-        replies = self._replies.get(route) or self._replies.setdefault(route, _Replies())
+        replies = self._replies.get(route) or self._replies.setdefault(route, _RouteReplies())
         self._note_wait(name, call_ns, return_ns)
         self._learn(route, replies, return_ns - call_ns)
         if self._open:
@@ -225,7 +225,7 @@ class UserService:
         if not self._closed_ns:
             self.note_activity(at_ns)
             if not self.has_one_route:
-                self._replies.setdefault(route := route_of(name), _Replies())
+                self._replies.setdefault(route := route_of(name), _RouteReplies())
                 self._end((_FAILURE, route), at_ns)
 
     def note_activity(self, at_ns: int) -> None:
@@ -287,7 +287,7 @@ class UserService:
         if len(self.working) < _MAX_WORKING:
             self.working.add(name)
 
-    def _learn(self, route: str, replies: _Replies, took_ns: int) -> None:
+    def _learn(self, route: str, replies: _RouteReplies, took_ns: int) -> None:
         """After a slow reply, further ones are usual for this user only, and only until quick ones are back."""
         usual_ns = self._shared.usual_ns.get(route, took_ns)
         if took_ns > overdue_after_ns(usual_ns):
@@ -307,7 +307,7 @@ class UserService:
         """Open an interruption if the request was overdue."""
         if until_ns - call_ns < LONG_NS or (route := self._route(name)) not in self._shared.usual_ns:
             return
-        replies = self._replies.get(route) or _Replies()
+        replies = self._replies.get(route) or _RouteReplies()
         usual_ns = max(self._shared.usual_ns[route], replies.slow_ns)
         if (overdue_ns := call_ns + overdue_after_ns(usual_ns)) >= until_ns:
             return
@@ -338,7 +338,7 @@ class UserService:
                 if key in ended:
                     self._end(key, at_ns)
 
-    def _follow(self, name: str, replies: _Replies, destination: str, call_ns: int, return_ns: int) -> None:
+    def _follow(self, name: str, replies: _RouteReplies, destination: str, call_ns: int, return_ns: int) -> None:
         """Compare where a request has led with where the previous one did."""
         route, previous = self._route(name), replies.destination
         key, replies.usual_destination = (_REDIRECT, route), self._usual_destination(route, destination)

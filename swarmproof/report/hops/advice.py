@@ -7,18 +7,18 @@ from swarmproof.core.listing import name_some
 from swarmproof.records.hops import HopFigures
 from swarmproof.records.store_activity import DISK, LOCK, RUNNING, WAL
 from swarmproof.report.hops.figures import is_one_or_more
-from swarmproof.report.hops.state import CpuLimit
-from swarmproof.report.hops.waiting import Waiting
+from swarmproof.report.hops.state import CpuLimitKind
+from swarmproof.report.hops.waiting import WaitingPlace
 
 #: A fact explains the waiting if it concerns this share of the calls or queries.
 _LARGE_SHARE: Final = 0.25
 
 _FOR_CPU: Final = {
-    CpuLimit.QUOTA: "profile the CPU use of {}, or raise its CPU quota",
-    CpuLimit.CORES: "profile the CPU use of {}, or give it more cores",
-    CpuLimit.THREAD: "profile the CPU use of {}, or spread its work over more processes",
-    CpuLimit.PROCESS: "profile the CPU use of {}, or spread its work over more processes",
-    CpuLimit.MACHINE: "profile the CPU use of {}, or give it cores that other programs do not use",
+    CpuLimitKind.QUOTA: "profile the CPU use of {}, or raise its CPU quota",
+    CpuLimitKind.CORES: "profile the CPU use of {}, or give it more cores",
+    CpuLimitKind.THREAD: "profile the CPU use of {}, or spread its work over more processes",
+    CpuLimitKind.PROCESS: "profile the CPU use of {}, or spread its work over more processes",
+    CpuLimitKind.MACHINE: "profile the CPU use of {}, or give it cores that other programs do not use",
 }
 _FOR_QUERIES: Final = {
     LOCK: "find the transactions that hold those locks in {}, and shorten them",
@@ -28,7 +28,7 @@ _FOR_QUERIES: Final = {
 }
 
 
-def advice_for(waiting: Waiting) -> str:
+def advice_for(waiting: WaitingPlace) -> str:
     """Return "" if the line names no service, or nothing but its log can say more."""
     if not waiting.service or waiting.figures is None:
         return ""
@@ -39,11 +39,11 @@ def advice_for(waiting: Waiting) -> str:
     steps += [f"compare {name_some(one.slow)} with the other instances of {one.service}" for one in waiting.uneven]
     causes = list(_for_causes(waiting, waiting.figures))
     # A full machine slows down a service that also has another limit.
-    has_other_limit = waiting.cpu is not None and waiting.cpu.limit is CpuLimit.MACHINE
+    has_other_limit = waiting.cpu is not None and waiting.cpu.limit is CpuLimitKind.MACHINE
     return "; ".join([*steps, *causes[: 2 if has_other_limit else 1]])
 
 
-def _for_causes(waiting: Waiting, calls: HopFigures) -> Iterator[str]:
+def _for_causes(waiting: WaitingPlace, calls: HopFigures) -> Iterator[str]:
     """Yield the deepest first: calls stay unread, and pools fill up, when a service is slow for any other reason."""
     service, onward = waiting.place, waiting.onward
     awaited, queries = next(iter(waiting.active.items()), ("", 0.0))
@@ -65,7 +65,7 @@ def _for_causes(waiting: Waiting, calls: HopFigures) -> Iterator[str]:
         yield f"give {service} more workers, or shorten the time that they spend on {work}"
 
 
-def _has_hung(waiting: Waiting) -> bool:
+def _has_hung(waiting: WaitingPlace) -> bool:
     """Whether most of the seconds had no reply, as in a deadlock. Behind a Unix socket, the hop in front shows that."""
     for hop in reversed(waiting.path):
         by_second = [row.hops[hop] for row in waiting.rows if hop in row.hops]

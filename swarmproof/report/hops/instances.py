@@ -11,9 +11,9 @@ from math import comb, log
 from typing import Any, Final
 
 from swarmproof.core.yielding import interruptible
-from swarmproof.records.hops import Hop, HopFigures, HopRecord, Row
+from swarmproof.records.hops import Hop, HopFigures, HopRecord, HopRow
 from swarmproof.records.run.traffic import LOAD, UNIDENTIFIED
-from swarmproof.report.hops.figures import Means, total
+from swarmproof.report.hops.figures import HopMeans, total
 
 #: Calls take at least so many times as long at a slow instance as at the others.
 _SLOWER: Final = 3
@@ -31,7 +31,7 @@ _Parts = Mapping[str, HopFigures]
 
 
 @dataclass(frozen=True)
-class Division:
+class InstanceDivision:
     """The instances of a service that are told apart, and its others."""
 
     service: str
@@ -48,7 +48,7 @@ class Division:
 
 
 @dataclass(frozen=True)
-class Uneven(Division):
+class UnevenService(InstanceDivision):
     """A service whose instances differ. The slow one with the most unanswered calls is first."""
 
     #: The share of the slow ones in the service's unanswered calls, and in its calls; None if none was counted.
@@ -68,7 +68,7 @@ def _by_callee(figures: HopFigures) -> dict[str, HopFigures]:
     return dict(found)
 
 
-def find_uneven(service: str, means: Means, whole: Means) -> Uneven | None:
+def find_uneven(service: str, means: HopMeans, whole: HopMeans) -> UnevenService | None:
     """Compare a service's instances in the period of `means`. `whole` is the load, which shows how it is balanced."""
     usual, now = _by_callee(whole.into(service)), _by_callee(means.into(service))
     if len(usual) < 2 or not _are_instances_known(service, means):
@@ -76,7 +76,7 @@ def find_uneven(service: str, means: Means, whole: Means) -> Uneven | None:
     return _by_waits(service, means, usual, now) or _by_connections(service, means, usual, now)
 
 
-def _by_waits(service: str, means: Means, usual: _Parts, now: _Parts) -> Uneven | None:
+def _by_waits(service: str, means: HopMeans, usual: _Parts, now: _Parts) -> UnevenService | None:
     if (found := _compared(service, means, usual, now)) is None:
         return None
     slow, others = _sides(found, now)
@@ -84,7 +84,7 @@ def _by_waits(service: str, means: Means, usual: _Parts, now: _Parts) -> Uneven 
     return None if has_longer_queue_only else found  # weights can explain that
 
 
-def _by_connections(service: str, means: Means, usual: _Parts, now: _Parts) -> Uneven | None:
+def _by_connections(service: str, means: HopMeans, usual: _Parts, now: _Parts) -> UnevenService | None:
     """Compare the accepted calls on Unix sockets too, which have no times. A proxy opens a connection for each.
 
     With weights or a pool, the connections of the other instances last from one reading to the next just as often.
@@ -105,12 +105,12 @@ def _by_connections(service: str, means: Means, usual: _Parts, now: _Parts) -> U
     return replace(found, is_of_connections=everything.proxied > 0) if are_long and last_longer else None
 
 
-def _sides(found: Division, parts: _Parts) -> tuple[HopFigures, HopFigures]:
+def _sides(found: InstanceDivision, parts: _Parts) -> tuple[HopFigures, HopFigures]:
     """Return the figures of the slow instances, and of the others."""
     return total(parts[name] for name in found.slow), total(parts[name] for name in found.others if name in parts)
 
 
-def _compared(service: str, means: Means, usual: _Parts, now: _Parts) -> Uneven | None:
+def _compared(service: str, means: HopMeans, usual: _Parts, now: _Parts) -> UnevenService | None:
     """Return the instances that have more unanswered calls than their share of the calls and chance explain."""
     everything = total(now.values())
     if everything.unanswered < _LEAST_UNANSWERED or not (expected := _expected_shares(service, means.rows, usual)):
@@ -135,7 +135,7 @@ def _compared(service: str, means: Means, usual: _Parts, now: _Parts) -> Uneven 
     if not groups or evidence(slow := max(groups, key=evidence)) <= 0:
         return None
     of_slow = total(now[name] for name in slow)
-    return Uneven(
+    return UnevenService(
         service,
         sorted(slow, key=shares.__getitem__, reverse=True),
         sorted(usual.keys() - set(slow)),
@@ -145,17 +145,17 @@ def _compared(service: str, means: Means, usual: _Parts, now: _Parts) -> Uneven 
     )
 
 
-def divisions(periods: Sequence[Means], whole: Means, named: str) -> Iterator[Division]:
+def divisions(periods: Sequence[HopMeans], whole: HopMeans, named: str) -> Iterator[InstanceDivision]:
     """Yield the services whose instances differ in one of the periods. `named` is left whole, or else told apart."""
     for service in dict.fromkeys(hop.callee for hop in whole.hops if hop.callee not in (named, *whole.stores)):
         instances = _by_callee(whole.into(service)).keys()
         found = filter(None, (find_uneven(service, means, whole) for means in periods))
         slow = {name for uneven in found for name in uneven.slow} | (instances & {named})
         if slow:
-            yield Division(service, sorted(slow), sorted(instances - slow))
+            yield InstanceDivision(service, sorted(slow), sorted(instances - slow))
 
 
-def _are_instances_known(service: str, means: Means) -> bool:
+def _are_instances_known(service: str, means: HopMeans) -> bool:
     """Whether the record has the instance of each call that the service owes or awaits."""
     incoming, outgoing = means.into(service), means.out_of(service)
     owed = sum(part.unanswered for instances, part in incoming.by_instance.items() if instances.callee)
@@ -163,7 +163,7 @@ def _are_instances_known(service: str, means: Means) -> bool:
     return max(incoming.unanswered - owed, outgoing.unanswered - awaited) < _LEAST_UNANSWERED
 
 
-def _expected_shares(service: str, rows: Sequence[Row], usual: Mapping[str, HopFigures]) -> dict[str, float]:
+def _expected_shares(service: str, rows: Sequence[HopRow], usual: Mapping[str, HopFigures]) -> dict[str, float]:
     """Return the largest share of the unanswered calls that its share of the calls explains, for each instance."""
     usual_shares = _call_shares(usual)
     if not usual_shares:
@@ -193,7 +193,7 @@ def _divergence(seen: float, due: float) -> float:
     return sum(share * log(share / of) for share, of in ((seen, due), (1 - seen, 1 - due)) if share > 0)
 
 
-def split(record: HopRecord, services: Collection[Division]) -> HopRecord:
+def split(record: HopRecord, services: Collection[InstanceDivision]) -> HopRecord:
     """Return the record in which each slow instance of these services is a service, and so are their others."""
     if not services:
         return record
@@ -213,7 +213,7 @@ def split(record: HopRecord, services: Collection[Division]) -> HopRecord:
     return replace(record, layout=replace(record.layout, services=kinds), rows=rows, inferred=frozenset(inferred))
 
 
-def _parts(hop: Hop, figures: HopFigures, uneven: Mapping[str, Division]) -> Iterator[tuple[Hop, HopFigures]]:
+def _parts(hop: Hop, figures: HopFigures, uneven: Mapping[str, InstanceDivision]) -> Iterator[tuple[Hop, HopFigures]]:
     if hop.caller not in uneven and hop.callee not in uneven:
         yield hop, figures
         return

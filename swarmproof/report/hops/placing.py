@@ -20,28 +20,28 @@ _WIDE: Final = 760
 _SWEEPS: Final = 4
 
 
-class Size(NamedTuple):
+class MapSize(NamedTuple):
     width: float
     height: float
 
 
-class Point(NamedTuple):
+class MapPoint(NamedTuple):
     x: float
     y: float
 
 
 @dataclass(frozen=True)
-class Placement:
-    size: Size
+class MapPlacement:
+    size: MapSize
     #: The centres of the boxes and of the labels.
-    boxes: Mapping[str, Point]
-    labels: Mapping[Hop, Point]
+    boxes: Mapping[str, MapPoint]
+    labels: Mapping[Hop, MapPoint]
     #: From the caller to the callee: a start, and then two control points and an end for each cubic curve.
-    arrows: Mapping[Hop, Sequence[Point]]
+    arrows: Mapping[Hop, Sequence[MapPoint]]
 
 
 @dataclass(eq=False)
-class _Item:
+class _LayerItem:
     """A box, a label, or the point at which an arrow crosses a layer. `breadth` is its size within the layer."""
 
     layer: int
@@ -49,11 +49,11 @@ class _Item:
     depth: float = 0.0
     across: float = 0.0
     along: float = 0.0
-    above: list[_Item] = field(default_factory=list)
-    below: list[_Item] = field(default_factory=list)
+    above: list[_LayerItem] = field(default_factory=list)
+    below: list[_LayerItem] = field(default_factory=list)
 
 
-def place(boxes: Mapping[str, Size], labels: Mapping[Hop, Size]) -> Placement:
+def place(boxes: Mapping[str, MapSize], labels: Mapping[Hop, MapSize]) -> MapPlacement:
     """The first box is at the top or the left. `labels` has every arrow, and none may lead from a box to itself."""
     layers = _layers(list(boxes), list(labels))
     downward = _placed(boxes, labels, layers, is_turned=False)
@@ -91,23 +91,23 @@ def _layers(names: Sequence[str], hops: Sequence[Hop]) -> dict[str, int]:
 
 
 def _placed(
-    boxes: Mapping[str, Size], labels: Mapping[Hop, Size], numbers: Mapping[str, int], *, is_turned: bool
-) -> Placement:
-    def item(layer: int, size: Size) -> _Item:
-        return _Item(layer, *(size[::-1] if is_turned else size))
+    boxes: Mapping[str, MapSize], labels: Mapping[Hop, MapSize], numbers: Mapping[str, int], *, is_turned: bool
+) -> MapPlacement:
+    def item(layer: int, size: MapSize) -> _LayerItem:
+        return _LayerItem(layer, *(size[::-1] if is_turned else size))
 
-    def point(across: float, along: float) -> Point:
-        return Point(along, across) if is_turned else Point(across, along)
+    def point(across: float, along: float) -> MapPoint:
+        return MapPoint(along, across) if is_turned else MapPoint(across, along)
 
     items = {name: item(2 * numbers[name], size) for name, size in boxes.items()}
-    chains: dict[Hop, list[_Item]] = {}
+    chains: dict[Hop, list[_LayerItem]] = {}
     for hop, size in labels.items():
         upper, lower = sorted((items[name] for name in hop), key=lambda one: one.layer)
-        chains[hop] = [upper, item(upper.layer + 1, size), *map(_Item, range(upper.layer + 2, lower.layer)), lower]
+        chains[hop] = [upper, item(upper.layer + 1, size), *map(_LayerItem, range(upper.layer + 2, lower.layer)), lower]
         for first, second in pairwise(chains[hop]):
             first.below.append(second)
             second.above.append(first)
-    by_layer: dict[int, list[_Item]] = defaultdict(list)
+    by_layer: dict[int, list[_LayerItem]] = defaultdict(list)
     everything = [*items.values(), *(one for chain in chains.values() for one in chain[1:-1])]
     for one in sorted(everything, key=lambda one: one.layer):
         by_layer[one.layer].append(one)
@@ -116,15 +116,15 @@ def _placed(
     for hop, chain in chains.items():
         points = [point(*one) for one in _curves(chain)]
         arrows[hop] = points if chain[0] is items[hop.caller] else points[::-1]
-    return Placement(
-        Size(*point(breadth, depth)),
+    return MapPlacement(
+        MapSize(*point(breadth, depth)),
         {name: point(one.across, one.along) for name, one in items.items()},
         {hop: point(chain[1].across, chain[1].along) for hop, chain in chains.items()},
         arrows,
     )
 
 
-def _arrange(layers: Sequence[list[_Item]]) -> tuple[float, float]:
+def _arrange(layers: Sequence[list[_LayerItem]]) -> tuple[float, float]:
     """Move each item towards its neighbours in turn, which also undoes crossings. Return the breadth and depth."""
     for layer in layers:
         _spread(layer, dict.fromkeys(layer, 0.0))
@@ -147,7 +147,7 @@ def _arrange(layers: Sequence[list[_Item]]) -> tuple[float, float]:
     return max(one.across + one.breadth / 2 for one in everything) + _MARGIN, along - _LAYER_GAP + _MARGIN
 
 
-def _spread(layer: list[_Item], wanted: Mapping[_Item, float]) -> None:
+def _spread(layer: list[_LayerItem], wanted: Mapping[_LayerItem, float]) -> None:
     """Sort a layer by the wanted places, and put its items as near to them as they fit."""
     layer.sort(key=wanted.__getitem__)
     offsets = [0.0]
@@ -163,7 +163,7 @@ def _spread(layer: list[_Item], wanted: Mapping[_Item, float]) -> None:
         one.across = offset + shift
 
 
-def _curves(chain: Sequence[_Item]) -> list[tuple[float, float]]:
+def _curves(chain: Sequence[_LayerItem]) -> list[tuple[float, float]]:
     upper, *between, lower = chain
     stops = [(_port(upper, between[0], upper.below), upper.along + upper.depth / 2)]
     stops += [(one.across, one.along + side * one.depth / 2) for one in between for side in (-1, 1)]
@@ -175,7 +175,7 @@ def _curves(chain: Sequence[_Item]) -> list[tuple[float, float]]:
     return points
 
 
-def _port(box: _Item, neighbour: _Item, neighbours: Sequence[_Item]) -> float:
+def _port(box: _LayerItem, neighbour: _LayerItem, neighbours: Sequence[_LayerItem]) -> float:
     """The arrows on one side of a box divide that side among them."""
     number = sorted(neighbours, key=lambda one: one.across).index(neighbour) + 1
     return box.across + box.breadth * (number / (len(neighbours) + 1) - 0.5)

@@ -7,7 +7,7 @@ from statistics import fmean
 from typing import Final, NamedTuple
 
 from swarmproof.core.units import NS_PER_S
-from swarmproof.records.hops import Row
+from swarmproof.records.hops import HopRow
 from swarmproof.records.run.resources import CpuDemand, Sample
 from swarmproof.records.store_activity import LOCK
 
@@ -15,7 +15,7 @@ from swarmproof.records.store_activity import LOCK
 _NEAR: Final = 0.85
 
 
-class CpuLimit(Enum):
+class CpuLimitKind(Enum):
     #: That of its cgroup.
     QUOTA = auto()
     #: It uses all the cores that it may run on.
@@ -31,7 +31,7 @@ class CpuLimit(Enum):
 class CpuUse(NamedTuple):
     """The means of one instance and all its child processes."""
 
-    limit: CpuLimit
+    limit: CpuLimitKind
     instance: str
     cores: float
     demand: CpuDemand
@@ -39,7 +39,7 @@ class CpuUse(NamedTuple):
     is_partial: bool = False
 
 
-def cpu_near_limit(samples: Iterable[Sample], rows: Sequence[Row], instances: Iterable[str]) -> CpuUse | None:
+def cpu_near_limit(samples: Iterable[Sample], rows: Sequence[HopRow], instances: Iterable[str]) -> CpuUse | None:
     """Return the use of the busiest of those instances that were near a limit during these rows."""
     during = [sample for sample in samples if any(sample.is_within(row.begin_ns, row.end_ns) for row in rows)]
     uses = filter(None, (_use_of(instance, during) for instance in instances))
@@ -62,22 +62,22 @@ def _use_of(instance: str, samples: Sequence[Sample]) -> CpuUse | None:
     return CpuUse(limit, instance, cores, mean, is_partial) if limit else None
 
 
-def _limit_of(cores: float, mean: CpuDemand, demands: Sequence[CpuDemand]) -> CpuLimit | None:
+def _limit_of(cores: float, mean: CpuDemand, demands: Sequence[CpuDemand]) -> CpuLimitKind | None:
     has_quota = 0 < mean.quota < mean.allowed
     # A full machine is nothing to a service that sleeps.
     wants_more = mean.runnable >= max(_NEAR, cores / _NEAR) or 2 * cores >= mean.allowed
     at_one_core = sum(abs(demand.busiest_process - 1) <= 1 - _NEAR for demand in demands)
     reached = {
-        CpuLimit.QUOTA: has_quota and cores >= _NEAR * mean.quota,
-        CpuLimit.CORES: cores >= _NEAR * mean.allowed,
-        CpuLimit.THREAD: mean.busiest_thread >= _NEAR,
-        CpuLimit.PROCESS: at_one_core >= _NEAR * len(demands),
-        CpuLimit.MACHINE: wants_more and mean.busy >= _NEAR * mean.allowed,
+        CpuLimitKind.QUOTA: has_quota and cores >= _NEAR * mean.quota,
+        CpuLimitKind.CORES: cores >= _NEAR * mean.allowed,
+        CpuLimitKind.THREAD: mean.busiest_thread >= _NEAR,
+        CpuLimitKind.PROCESS: at_one_core >= _NEAR * len(demands),
+        CpuLimitKind.MACHINE: wants_more and mean.busy >= _NEAR * mean.allowed,
     }
     return next((limit for limit, is_reached in reached.items() if is_reached), None)
 
 
-def active_queries(rows: Sequence[Row], service: str) -> dict[str, float]:
+def active_queries(rows: Sequence[HopRow], service: str) -> dict[str, float]:
     """Return the mean of a store's `StoreActivity.active`, the largest first. Older runs have only waits for locks."""
     activities = [row.stores[service] for row in rows if service in row.stores]
     totals: Counter[str] = Counter()

@@ -15,11 +15,11 @@ from statistics import fmean, median
 from typing import Final, NamedTuple
 
 from swarmproof.judge.finding import Finding
-from swarmproof.records.hops import FIRST_AGE_MS, HANDSHAKE_SEGMENTS, Hop, HopFigures, HopRecord, Row
+from swarmproof.records.hops import FIRST_AGE_MS, HANDSHAKE_SEGMENTS, Hop, HopFigures, HopRecord, HopRow
 from swarmproof.records.run.traffic import LOAD
 from swarmproof.records.store_activity import StoreActivity
-from swarmproof.report.hops.figures import Means, Period, before, end_of, is_large_change, last_seconds, rows_in
-from swarmproof.report.hops.instances import Uneven, find_uneven, split
+from swarmproof.report.hops.figures import HopMeans, Period, before, end_of, is_large_change, last_seconds, rows_in
+from swarmproof.report.hops.instances import UnevenService, find_uneven, split
 from swarmproof.report.hops.state import CpuUse, active_queries
 
 #: Without a limit, a call waits if it is older than this, and there are more such calls than usual.
@@ -45,7 +45,7 @@ _MULTIPLIED, _MORE_PER_S = 1.5, 2
 
 
 @dataclass(frozen=True)
-class Question:
+class WaitingQuestion:
     """The part of a run to explain."""
 
     load: Period
@@ -59,7 +59,7 @@ class Question:
     share: float = 1.0
 
 
-class Obstacle(StrEnum):
+class TracingObstacle(StrEnum):
     """Why sockets cannot tell."""
 
     MULTIPLEXED = "multiplexed"
@@ -68,7 +68,7 @@ class Obstacle(StrEnum):
     OTHER_REQUESTS = "other requests"
 
 
-class Multiplied(NamedTuple):
+class MultipliedCalls(NamedTuple):
     hop: Hop
     calls_per_s: float
     before_per_s: float
@@ -76,7 +76,7 @@ class Multiplied(NamedTuple):
     load_factor: float
 
 
-class Onward(NamedTuple):
+class OnwardCalls(NamedTuple):
     """The pool through which the named service is called, or the calls that it has itself made."""
 
     hop: Hop
@@ -87,7 +87,7 @@ class Onward(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Waiting:
+class WaitingPlace:
     """Without a service and an obstacle, no calls were seen to wait."""
 
     #: The hops from the load to the last service that was reached.
@@ -96,9 +96,9 @@ class Waiting:
     figures: HopFigures | None = None
     before: HopFigures | None = None
     store: StoreActivity | None = None
-    multiplied: Multiplied | None = None
-    onward: Onward | None = None
-    obstacle: Obstacle | None = None
+    multiplied: MultipliedCalls | None = None
+    onward: OnwardCalls | None = None
+    obstacle: TracingObstacle | None = None
     #: The hop that sockets cannot see through.
     obscure: Hop | None = None
     #: An error of ours that kept the search from ending.
@@ -106,11 +106,11 @@ class Waiting:
     #: If no calls were seen to wait: the longest row, when rows were long enough to miss a wait; otherwise 0.
     unseen_s: float = 0.0
     #: The services on the way whose instances differ. The hops above may name their slow instances.
-    uneven: Sequence[Uneven] = ()
+    uneven: Sequence[UnevenService] = ()
     #: The calls to the service's caller, if they queue there, or a Unix socket between them hides calls or times.
     in_front: HopFigures | None = None
     #: The seconds of the figures, and the state of `place` in them; see `report.hops.state`.
-    rows: Sequence[Row] = field(default=(), repr=False)
+    rows: Sequence[HopRow] = field(default=(), repr=False)
     cpu: CpuUse | None = None
     active: Mapping[str, float] = field(default_factory=dict)
     #: Whether one of the run's faults paused a process in most of those seconds.
@@ -129,18 +129,18 @@ class Waiting:
         return next((found.service for found in self.uneven if self.place in found.slow), self.place)
 
 
-def find_waiting(record: HopRecord, question: Question) -> Waiting | None:
+def find_waiting(record: HopRecord, question: WaitingQuestion) -> WaitingPlace | None:
     """Return None if the record has no rows of that part of the run."""
     if not (rows := _asked(record, question)):
         return None
-    search = _Search(record, question, rows)
-    waiting, uneven = search.result(), list[Uneven]()
+    search = _WaitingSearch(record, question, rows)
+    waiting, uneven = search.result(), list[UnevenService]()
     while found := search.first_uneven(waiting.path):
         uneven.append(found)
         if found.service in search.stores:  # it reports its locks for all of its instances
             break
         apart = split(record, uneven)
-        search = _Search(apart, question, _asked(apart, question))
+        search = _WaitingSearch(apart, question, _asked(apart, question))
         narrowed = search.result()
         if not all(any(hop.callee in one.slow for hop in narrowed.path) for one in uneven):
             break  # more calls wait at the other instances together
@@ -148,50 +148,50 @@ def find_waiting(record: HopRecord, question: Question) -> Waiting | None:
     return replace(waiting, uneven=uneven)
 
 
-def _asked(record: HopRecord, question: Question) -> list[Row]:
+def _asked(record: HopRecord, question: WaitingQuestion) -> list[HopRow]:
     return rows_in(record.rows, question.periods) if question.periods else end_of(record.rows, question.load)
 
 
-class _Search:
-    def __init__(self, record: HopRecord, question: Question, asked: Sequence[Row]) -> None:
+class _WaitingSearch:
+    def __init__(self, record: HopRecord, question: WaitingQuestion, asked: Sequence[HopRow]) -> None:
         self._record, self._question = record, question
         idle = last_seconds([row for row in record.rows if row.end_ns <= question.load[0]], _IDLE_S)
         loaded = rows_in(record.rows, [question.load])
         early = before(record.rows, question.load, question.fault_ns) if question.fault_ns else []
         # A call of the limit's length is seen at half of that age, on average.
         self._long_s = _LONG_S if question.limit_s is None else question.limit_s / 2
-        is_usual_too = question.limit_s is not None and self._long_calls(Means(early)) >= _PRESENT
-        background = self._long_calls(Means(idle if is_usual_too else early))
-        excess = [self._long_calls(Means([row])) - 2 * background for row in asked]
+        is_usual_too = question.limit_s is not None and self._long_calls(HopMeans(early)) >= _PRESENT
+        background = self._long_calls(HopMeans(idle if is_usual_too else early))
+        excess = [self._long_calls(HopMeans([row])) - 2 * background for row in asked]
         least = max(max(excess) / 4, _PRESENT / 2)
         waiting = [row for row, calls in zip(asked, excess, strict=True) if calls >= least]
         self._has_waiting_users = bool(waiting)
-        self._now = Means(waiting or asked)
+        self._now = HopMeans(waiting or asked)
         if question.fault_ns is None or is_usual_too:
             early = before(record.rows, question.load, self._now.rows[0].begin_ns)
-            early = [row for row in early if self._long_calls(Means([row])) < _PRESENT / 2]
-        self._before = Means(early) if sum(row.length_s for row in early) >= _BASELINE_S else None
-        calm = [row for row in loaded if not self._long_calls(Means([row]))]
-        self._usual = self._before or Means(calm if sum(row.length_s for row in calm) >= _BASELINE_S else idle)
-        self._whole, self._idle = Means(loaded), Means(idle)
+            early = [row for row in early if self._long_calls(HopMeans([row])) < _PRESENT / 2]
+        self._before = HopMeans(early) if sum(row.length_s for row in early) >= _BASELINE_S else None
+        calm = [row for row in loaded if not self._long_calls(HopMeans([row]))]
+        self._usual = self._before or HopMeans(calm if sum(row.length_s for row in calm) >= _BASELINE_S else idle)
+        self._whole, self._idle = HopMeans(loaded), HopMeans(idle)
         self.stores = self._whole.stores.keys()
 
-    def first_uneven(self, path: Sequence[Hop]) -> Uneven | None:
+    def first_uneven(self, path: Sequence[Hop]) -> UnevenService | None:
         return next(filter(None, (find_uneven(hop.callee, self._now, self._whole) for hop in path)), None)
 
-    def _long_calls(self, means: Means) -> float:
+    def _long_calls(self, means: HopMeans) -> float:
         return means.out_of(LOAD).older_than(self._long_s)
 
-    def result(self) -> Waiting:
+    def result(self) -> WaitingPlace:
         path = self._entry()
         if not path:
             kind, obscure = self._obscure_entry() or (None, None)
             longest_s = max(row.length_s for row in self._now.rows)
-            return Waiting(obstacle=kind, obscure=obscure, unseen_s=longest_s if longest_s >= _LONG_ROW_S else 0.0)
-        obstacle: tuple[Obstacle, Hop] | None = None
+            return WaitingPlace(obstacle=kind, obscure=obscure, unseen_s=longest_s if longest_s >= _LONG_ROW_S else 0.0)
+        obstacle: tuple[TracingObstacle, Hop] | None = None
         while obstacle is None and (hop := self._next_hop(path)):
             if self._may_be_of_other_requests(path[-1].callee, hop):
-                obstacle = Obstacle.OTHER_REQUESTS, hop
+                obstacle = TracingObstacle.OTHER_REQUESTS, hop
             else:
                 path.append(hop)
         service = path[-1].callee
@@ -203,7 +203,7 @@ class _Search:
         is_partial = last.unix_connections >= _PRESENT or last.uncounted
         has_queue_in_front = len(path) > 1 and self._has_queue(path[-2])
         in_front = self._now.into(path[-1].caller) if is_partial or has_queue_in_front else None
-        waiting = Waiting(
+        waiting = WaitingPlace(
             path, self._now.into(service), old, store, multiplied, onward, kind, obscure, in_front=in_front
         )
         return replace(waiting, rows=self._now.rows, active=active_queries(self._now.rows, service))
@@ -250,12 +250,12 @@ class _Search:
             paths += [[*path, hop] for hop in self._hops_from(path[-1].callee, path) if hop.callee not in reached]
         return []
 
-    def _obscure_entry(self) -> tuple[Obstacle, Hop] | None:
+    def _obscure_entry(self) -> tuple[TracingObstacle, Hop] | None:
         for hop in self._hops_from(LOAD):
             if self._now[hop].unix_connections:
-                return Obstacle.UNIX_SOCKET, hop
+                return TracingObstacle.UNIX_SOCKET, hop
             if self._may_be_multiplexed(hop):
-                return Obstacle.MULTIPLEXED, hop
+                return TracingObstacle.MULTIPLEXED, hop
         return None
 
     def _older(self, hop: Hop, age_s: float) -> float:
@@ -349,17 +349,17 @@ class _Search:
         staying = incoming - sum(map(self._excess, self._hops_from(service)))
         return staying >= of_limit / 2 and self._excess(hop) <= 1.25 * (incoming - of_limit)
 
-    def _obstacle(self, path: Sequence[Hop]) -> tuple[Obstacle, Hop] | None:
+    def _obstacle(self, path: Sequence[Hop]) -> tuple[TracingObstacle, Hop] | None:
         """Return why the calls may wait further on, unseen."""
         service, hops = path[-1].callee, self._hops_from(path[-1].callee, path)
         if self._has_lock_waits(service):
             return None
         for hop in hops:
             if self._may_hide_calls(hop):
-                return Obstacle.UNIX_SOCKET, hop
+                return TracingObstacle.UNIX_SOCKET, hop
             # On a connection with many calls, the caller's data is often the last.
             if self._may_be_multiplexed(hop) and self._now[hop].unanswered >= 0.1 * self._now[hop].connections:
-                return Obstacle.MULTIPLEXED, hop
+                return TracingObstacle.MULTIPLEXED, hop
         return None
 
     def _may_hide_calls(self, hop: Hop) -> bool:
@@ -368,7 +368,7 @@ class _Search:
         needed = _KEEPS_BUSY * self._incoming(hop.caller) if now.proxied else 0.0
         return now.unix_connections >= max(needed, _PRESENT)
 
-    def _multiplied(self, hop: Hop) -> Multiplied | None:
+    def _multiplied(self, hop: Hop) -> MultipliedCalls | None:
         if hop.caller == LOAD or self._before is None or not (load_before := self._before.out_of(LOAD).calls_per_s):
             return None
         compared = (hop, *self._hops_from(LOAD))
@@ -380,15 +380,15 @@ class _Search:
             expected = factor * estimate(old)
             if estimate(new) < max(_MULTIPLIED * expected, expected + _MORE_PER_S, estimate(old)):
                 return None
-        return None if self._may_be_multiplexed(hop) else Multiplied(hop, new.calls_per_s, old.calls_per_s, factor)
+        return None if self._may_be_multiplexed(hop) else MultipliedCalls(hop, new.calls_per_s, old.calls_per_s, factor)
 
-    def _onward(self, path: Sequence[Hop]) -> Onward | None:
+    def _onward(self, path: Sequence[Hop]) -> OnwardCalls | None:
         """Return a full pool of the last service or in front of it, or else its calls that have piled up."""
         hops = self._hops_from(path[-1].callee, path)
         for hop in (*hops, path[-1]):
             if hop.caller != LOAD and self._keeps_connections(hop) and (constant := self._constant(hop)):
-                return Onward(hop, self._now[hop], constant, self._now.stores.get(hop.callee))
-        return next((Onward(hop, self._now[hop]) for hop in hops if self._has_piled_up(hop)), None)
+                return OnwardCalls(hop, self._now[hop], constant, self._now.stores.get(hop.callee))
+        return next((OnwardCalls(hop, self._now[hop]) for hop in hops if self._has_piled_up(hop)), None)
 
     def _has_piled_up(self, hop: Hop) -> bool:
         now = self._now[hop].unanswered - self._now[hop].gone
@@ -396,7 +396,7 @@ class _Search:
         return now > old and is_large_change(old, now)
 
 
-def _origin(rises: Iterable[Multiplied]) -> Multiplied | None:
+def _origin(rises: Iterable[MultipliedCalls]) -> MultipliedCalls | None:
     """Return the last hop on the way that multiplies the calls. The hops behind it only pass them on."""
     origin = None
     for rise in rises:

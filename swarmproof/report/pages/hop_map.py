@@ -14,7 +14,7 @@ from swarmproof.records.run.faults import read_faults_and_spikes
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.contents import Contents
 from swarmproof.report.hops.figures import Period
-from swarmproof.report.hops.placing import Point, Size, place
+from swarmproof.report.hops.placing import MapPoint, MapSize, place
 from swarmproof.report.pages.series import zero_of
 from swarmproof.report.summary import Summary
 from swarmproof.report.templating import render
@@ -23,7 +23,7 @@ from swarmproof.report.topics.waiting import caller_name, fault_periods, load_pe
 
 #: Upper estimates in pixels for the fonts of hops.css: a character of a name, one of a note, and a line.
 _NAME_CHAR, _NOTE_CHAR, _LINE = 8.0, 7.0, 15
-_PADDING: Final = Size(18, 14)
+_PADDING: Final = MapSize(18, 14)
 #: A longer name loses its middle on the map. The table has it in full.
 _NAME_CHARS: Final = 24
 #: The share of a core that the live map may take while someone watches, and how long it stays fresh in any case.
@@ -88,13 +88,13 @@ def _shortened(name: str) -> str:
     return name if len(name) <= _NAME_CHARS else f"{name[:half]}…{name[1 - half :]}"
 
 
-def _size(notes: Sequence[str], name: str | None = None) -> Size:
+def _size(notes: Sequence[str], name: str | None = None) -> MapSize:
     width = max([_NAME_CHAR * max(_columns(name or ""), 6), *(_NOTE_CHAR * len(note) for note in notes)])
     height = _LINE * len(notes) + (8 if name is None else _LINE + _PADDING.height)
-    return Size(round(width + (14 if name is None else _PADDING.width)), height)
+    return MapSize(round(width + (14 if name is None else _PADDING.width)), height)
 
 
-def _path(points: Sequence[Point]) -> str:
+def _path(points: Sequence[MapPoint]) -> str:
     first, *others = (f"{x:.0f},{y:.0f}" for x, y in points)
     return f"M{first}C{' '.join(others)}"
 

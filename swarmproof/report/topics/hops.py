@@ -12,7 +12,7 @@ from swarmproof.records.hops import HOPS_JSONL, Hop, HopFigures, HopRecord, join
 from swarmproof.records.run.run_info import Machine
 from swarmproof.records.run.traffic import LOAD, UNIDENTIFIED
 from swarmproof.report.contents import Contents
-from swarmproof.report.hops.figures import Comparison, Means, Period, is_large_change
+from swarmproof.report.hops.figures import HopComparison, HopMeans, Period, is_large_change
 from swarmproof.report.hops.instances import divisions, split
 from swarmproof.report.numbers import count, in_words, rate, some
 from swarmproof.report.topics.waiting import caller_name
@@ -152,10 +152,10 @@ def hop_map(
     is_running: bool = False,
 ) -> HopMap:
     """`waited_at` is the service or instance that the result names."""
-    comparison = Comparison.of(record, load, faults, unconfirmed)
+    comparison = HopComparison.of(record, load, faults, unconfirmed)
     if apart := list(divisions((comparison.during, comparison.end), comparison.whole, waited_at)):
         record = split(record, apart)
-        comparison = Comparison.of(record, load, faults, unconfirmed)
+        comparison = HopComparison.of(record, load, faults, unconfirmed)
     change, whole = comparison.largest_change, comparison.whole
     periods = _periods(comparison, is_running=is_running)
     shown = change.means if change else comparison.end if is_running else comparison.during
@@ -199,14 +199,14 @@ def hop_map(
     return HopMap(record, services, views, caption, has_trouble, len(ranked[MAX_HOPS:]), has_baseline, slow)
 
 
-def _hop_into(service: str, means: Means) -> Hop | None:
+def _hop_into(service: str, means: HopMeans) -> Hop | None:
     """Return the one with most waiting calls. A caller that is not called itself, such as a job, comes last."""
     called = {LOAD, *(hop.callee for hop in means.hops)}
     hops = (hop for hop in means.hops if hop.callee == service)
     return max(hops, key=lambda hop: (hop.caller in called, means[hop].unanswered + means[hop].proxied), default=None)
 
 
-def _periods(comparison: Comparison, *, is_running: bool) -> dict[Means, str]:
+def _periods(comparison: HopComparison, *, is_running: bool) -> dict[HopMeans, str]:
     first = ("before the faults", "during the faults") if comparison.has_faults else ("at the start", _WHOLE)
     titles = (*first, "in the last seconds" if is_running else "at the end")
     every = comparison.before, comparison.during, comparison.end
@@ -221,11 +221,11 @@ def _from_the_load(hops: Sequence[Hop]) -> list[Hop]:
     return ordered + [hop for hop in hops if hop not in ordered]
 
 
-def _values(comparison: Comparison, means: Means, hop: Hop) -> dict[str, float | None]:
+def _values(comparison: HopComparison, means: HopMeans, hop: Hop) -> dict[str, float | None]:
     return _known(means[hop], comparison.whole[hop], is_multiplexed=comparison.is_multiplexed(hop, means))
 
 
-def _comparable(comparison: Comparison, earlier: Means, later: Means, hop: Hop) -> dict[str, float | None]:
+def _comparable(comparison: HopComparison, earlier: HopMeans, later: HopMeans, hop: Hop) -> dict[str, float | None]:
     """Return the earlier values, without a rate that calls of unknown origin could have changed."""
     values = _values(comparison, earlier, hop)
     return values if comparison.can_compare_rates(hop, later) else values | {"calls_per_s": None}
@@ -285,7 +285,7 @@ def _label(earlier: Mapping[str, float | None], later: Mapping[str, float | None
     return lines + [f"{figure('connections')} connections"] * has_changed
 
 
-def _service_notes(record: HopRecord, shown: Means, name: str, waited_at: str, is_active: bool) -> Iterator[str]:
+def _service_notes(record: HopRecord, shown: HopMeans, name: str, waited_at: str, is_active: bool) -> Iterator[str]:
     kind = record.layout.services.get(name)
     if name == waited_at:
         yield "requests waited here"
@@ -299,7 +299,7 @@ def _service_notes(record: HopRecord, shown: Means, name: str, waited_at: str, i
         yield "not in the plan"
 
 
-def _store_text(means: Means, service: str) -> str:
+def _store_text(means: HopMeans, service: str) -> str:
     if (store := means.stores.get(service)) is None:
         return ""
     states = [f"{count(number)} {state}" for state, number in _most_first(store.connections)]
@@ -317,7 +317,7 @@ def hop_series(record: HopRecord, views: Sequence[HopView], zero_s: float) -> di
     size = ceil(len(record.rows) / MAX_POINTS)
     rows = [joined(record.rows[first : first + size]) for first in range(0, len(record.rows), size)]
     spans = [[round(at_ns / NS_PER_S - zero_s, 2) for at_ns in (row.begin_ns, row.end_ns)] for row in rows]
-    whole, hops = Means(rows), []
+    whole, hops = HopMeans(rows), []
     for view in views:
         is_multiplexed = view.is_multiplexed
         points = [

@@ -7,7 +7,9 @@ from swarmproof.core.details import wants_details
 from swarmproof.core.listing import name_some
 from swarmproof.records.breakdown.figures import Figures
 from swarmproof.records.measurements.histogram import supports
-from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore, Summary
+from swarmproof.records.measurements.latency.store import LatencyStore
+from swarmproof.records.measurements.latency.summary import Summary
+from swarmproof.records.measurements.latency_recorder import RESPONSE, SERVICE
 from swarmproof.report.changes.detection import FACTOR, NOTICEABLE_US
 from swarmproof.report.names import short_name
 from swarmproof.report.numbers import count, rate, some, times_of

@@ -26,7 +26,7 @@ from swarmproof.judge.limit_language.stages import in_stage
 from swarmproof.judge.questions import FAILING, LIMITS
 from swarmproof.judge.questions import RECOVERY as RECOVERY_QUESTION
 from swarmproof.records.derived.reach import Server
-from swarmproof.records.hops import Hop, HopFigures, HopRecord, Row
+from swarmproof.records.hops import Hop, HopFigures, HopRecord, HopRow
 from swarmproof.records.measurements.during import periods_of
 from swarmproof.records.measurements.evidence import BLOCKED_AFTER_S
 from swarmproof.records.measurements.latency import LatencyStore
@@ -37,9 +37,9 @@ from swarmproof.records.run.resources import ResourceReader
 from swarmproof.records.run.traffic import LOAD, UNIDENTIFIED
 from swarmproof.records.store_activity import DISK, LOCK, RUNNING, WAL, StoreActivity
 from swarmproof.report.hops.figures import Period, confirmed, is_one_or_more
-from swarmproof.report.hops.instances import Uneven
-from swarmproof.report.hops.state import CpuLimit, CpuUse, cpu_near_limit
-from swarmproof.report.hops.waiting import Obstacle, Onward, Question, Waiting, find_waiting
+from swarmproof.report.hops.instances import UnevenService
+from swarmproof.report.hops.state import CpuLimitKind, CpuUse, cpu_near_limit
+from swarmproof.report.hops.waiting import OnwardCalls, TracingObstacle, WaitingPlace, WaitingQuestion, find_waiting
 from swarmproof.report.numbers import count, in_words, some
 from swarmproof.report.topics.servers import servers_of_findings, servers_of_limit
 
@@ -78,7 +78,7 @@ def unconfirmed_periods(faults: Iterable[FaultRecord]) -> list[Period]:
     return [(period.begin_ns, period.effect_ns) for period in periods_of(faults, 0)]
 
 
-def waiting_of(contents: Contents) -> Waiting | None:
+def waiting_of(contents: Contents) -> WaitingPlace | None:
     """Return where requests waited, if a recovery or a time limit has failed and the run has recorded its hops.
 
     If none was seen to wait, that is only worth saying beside a missed time limit. A recovery also fails by errors.
@@ -86,15 +86,15 @@ def waiting_of(contents: Contents) -> Waiting | None:
     return waiting_or_problem(partial(_first_waiting, contents))
 
 
-def waiting_or_problem(find: Callable[[], Waiting | None]) -> Waiting | None:
+def waiting_or_problem(find: Callable[[], WaitingPlace | None]) -> WaitingPlace | None:
     """Return what `find` does, or else its error: neither a verdict nor a search may depend on this."""
     try:
         return find()
     except Exception as error:
-        return Waiting(problem=f"swarmproof raised {type(error).__name__} at {line_of(error)}; report it as a bug")
+        return WaitingPlace(problem=f"swarmproof raised {type(error).__name__} at {line_of(error)}; report it as a bug")
 
 
-def _first_waiting(contents: Contents) -> Waiting | None:
+def _first_waiting(contents: Contents) -> WaitingPlace | None:
     if contents.hops is None or not contents.hops.rows:
         return None
     record = replace(contents.hops, rows=confirmed(contents.hops.rows, unconfirmed_periods(contents.faults)))
@@ -108,7 +108,7 @@ def _first_waiting(contents: Contents) -> Waiting | None:
     return None
 
 
-def waiting_with_state(contents: Contents, hops: HopRecord, question: Question) -> Waiting | None:
+def waiting_with_state(contents: Contents, hops: HopRecord, question: WaitingQuestion) -> WaitingPlace | None:
     """Add the CPU use of the named service and the pauses, which are not in the record of the hops."""
     if (waiting := find_waiting(hops, question)) is None or not waiting.place:
         return waiting
@@ -120,14 +120,14 @@ def waiting_with_state(contents: Contents, hops: HopRecord, question: Question) 
     return replace(waiting, cpu=cpu, is_in_pause=_is_in_pause(waiting.rows, contents.faults))
 
 
-def _is_in_pause(rows: Sequence[Row], faults: Sequence[FaultRecord]) -> bool:
+def _is_in_pause(rows: Sequence[HopRow], faults: Sequence[FaultRecord]) -> bool:
     stop_s = max((row.end_ns for row in rows), default=0) // NS_PER_S + 1
     pauses = periods_of([fault for fault in faults if fault.kind == "pause"], stop_s)
     paused = sum(any(row.begin_ns < pause.end_ns and pause.begin_ns < row.end_ns for pause in pauses) for row in rows)
     return 2 * paused > len(rows)
 
 
-def _awaited_no_reply(contents: Contents, question: Question, waiting: Waiting) -> bool:
+def _awaited_no_reply(contents: Contents, question: WaitingQuestion, waiting: WaitingPlace) -> bool:
     """Whether the load's own records show that its oldest unanswered call was no request.
 
     To a socket, a message that expects no reply looks like a call. So does a request that has timed out.
@@ -145,7 +145,7 @@ def _awaited_no_reply(contents: Contents, question: Question, waiting: Waiting) 
     return max(max(waits_us, default=0) / US_PER_S, evidence.longest_blocked_s) + BLOCKED_AFTER_S < figures.oldest_s
 
 
-def _questions(contents: Contents) -> Iterator[tuple[Question, list[Finding], bool, list[Server] | None]]:
+def _questions(contents: Contents) -> Iterator[tuple[WaitingQuestion, list[Finding], bool, list[Server] | None]]:
     """Yield what has failed or is undecided, the most important first.
 
     Each comes with its findings, whether it is a missed time limit, and the only servers that it can concern, if known.
@@ -159,12 +159,12 @@ def _questions(contents: Contents) -> Iterator[tuple[Question, list[Finding], bo
     limits = [limit for limit in stored_limits(contents.info.all_thresholds) if isinstance(limit, Limit)]
     failed = [(limit, result) for limit in limits if (result := results.get(str(limit))) and not result.holds]
     if at_the_end := [found for found in findings if found.kind in _AT_THE_END]:
-        yield Question(load, fault_ns=fault_ns), at_the_end, False, servers_of_findings(at_the_end, contents)
+        yield WaitingQuestion(load, fault_ns=fault_ns), at_the_end, False, servers_of_findings(at_the_end, contents)
     long_outages = [result.text for limit, result in failed if limit.statistic.is_of_outages and result.holds is False]
     late = [found for found in findings if found.kind == LATE_RECOVERY]
     if late or long_outages:
         late += _findings_of_limits(decision, long_outages)
-        yield Question(load, [(fault_ns or load[0], load[1])], fault_ns=fault_ns), late, False, None
+        yield WaitingQuestion(load, [(fault_ns or load[0], load[1])], fault_ns=fault_ns), late, False, None
     for limit, result in sorted(failed, key=lambda pair: pair[1].holds is None):
         is_time = limit.is_upper and limit.statistic.is_ordered and result.measured is not None
         if is_time and (question := _of_limit(contents, limit, load, fault_ns)):
@@ -178,7 +178,7 @@ def _findings_of_limits(decision: Decision, texts: Sequence[str]) -> list[Findin
     return [found for found in findings if any(text.startswith(found.sentence) for text in texts)]
 
 
-def _of_limit(contents: Contents, limit: Limit, load: Period, fault_ns: int | None) -> Question | None:
+def _of_limit(contents: Contents, limit: Limit, load: Period, fault_ns: int | None) -> WaitingQuestion | None:
     """Return None for a limit on a metric that is no time."""
     store = contents.latency
     span = store.span()
@@ -189,7 +189,7 @@ def _of_limit(contents: Contents, limit: Limit, load: Period, fault_ns: int | No
         return None
     periods = [(first * NS_PER_S, min(stop * NS_PER_S, load[1])) for first, stop in stretches]
     limit_s, share = time_and_share(store, limit, samples, stretches)
-    return Question(load, periods, limit_s, fault_ns, share)
+    return WaitingQuestion(load, periods, limit_s, fault_ns, share)
 
 
 def time_and_share(
@@ -208,7 +208,7 @@ def caller_name(caller: str) -> str:
     return {LOAD: "the users", UNIDENTIFIED: "unidentified callers"}.get(caller, caller)
 
 
-def waiting_text(waiting: Waiting) -> str:
+def waiting_text(waiting: WaitingPlace) -> str:
     """Return the text that follows the label `waiting`. Rates of calls are estimates, and say so."""
     if waiting.problem:
         return f"not available: {waiting.problem}"
@@ -246,7 +246,7 @@ def _calls_were(number: float) -> str:
     return "1 call was" if round(number) <= 1 else f"{_rounded(number)} calls were"
 
 
-def _calls_text(waiting: Waiting, now: HopFigures) -> str:
+def _calls_text(waiting: WaitingPlace, now: HopFigures) -> str:
     """A Unix socket shows only some of the calls and of their time, so the calls in front of it are quoted too."""
     if (in_front := waiting.in_front) is None:
         return _unanswered_text(now, waiting.before)
@@ -284,7 +284,7 @@ def _unanswered_text(now: HopFigures, before: HopFigures | None) -> str:
     return text + (f"; the callers of {_rounded(now.gone)} had given up" if round(now.gone) else "")
 
 
-def _uneven_text(uneven: Uneven) -> str:
+def _uneven_text(uneven: UnevenService) -> str:
     calls = "unread calls" if uneven.is_partial else "unanswered calls"
     calls = "connections" if uneven.is_of_connections else calls
     text = f"{name_some(uneven.slow)} had {uneven.unanswered_share:.0%} of the {calls} to {uneven.service}"
@@ -295,11 +295,11 @@ def _cpu_text(use: CpuUse) -> str:
     demand = use.demand
     cores = some(round(demand.allowed), "core")
     limits = {
-        CpuLimit.QUOTA: f"with a quota of {demand.quota:.0%}",
-        CpuLimit.CORES: f"and may run on {cores}",
-        CpuLimit.THREAD: f"and its busiest thread {min(demand.busiest_thread, use.cores):.0%}",
-        CpuLimit.PROCESS: f"and its busiest process {min(demand.busiest_process, use.cores):.0%}",
-        CpuLimit.MACHINE: f"while all programs kept its {cores} {min(demand.busy / demand.allowed, 1):.0%} busy",
+        CpuLimitKind.QUOTA: f"with a quota of {demand.quota:.0%}",
+        CpuLimitKind.CORES: f"and may run on {cores}",
+        CpuLimitKind.THREAD: f"and its busiest thread {min(demand.busiest_thread, use.cores):.0%}",
+        CpuLimitKind.PROCESS: f"and its busiest process {min(demand.busiest_process, use.cores):.0%}",
+        CpuLimitKind.MACHINE: f"while all programs kept its {cores} {min(demand.busy / demand.allowed, 1):.0%} busy",
     }
     return f"{use.instance} used {'at least ' * use.is_partial}{use.cores:.0%} of a core, {limits[use.limit]}"
 
@@ -318,7 +318,7 @@ def _lock_clauses(store: StoreActivity | None) -> Iterator[str]:
         yield f"up to {some(waiting, 'query')} waited for a lock{where}"
 
 
-def _onward_text(onward: Onward, service: str) -> str:
+def _onward_text(onward: OnwardCalls, service: str) -> str:
     (caller, callee), figures = onward.hop, onward.figures
     waiting = round(figures.unanswered - figures.gone)
     has_time = waiting and callee != service and not figures.uncounted
@@ -332,11 +332,11 @@ def _onward_text(onward: Onward, service: str) -> str:
     return text if callee == service else f"{text}, and {count(waiting)} of them awaited a reply{longest}"
 
 
-def _obstacle_text(waiting: Waiting, hop: Hop) -> str:
+def _obstacle_text(waiting: WaitingPlace, hop: Hop) -> str:
     caller, callee = caller_name(hop.caller), hop.callee
-    if waiting.obstacle is Obstacle.MULTIPLEXED:
+    if waiting.obstacle is TracingObstacle.MULTIPLEXED:
         return f"the connections from {caller} to {callee} seem to carry several calls at a time"
-    if waiting.obstacle is Obstacle.UNIX_SOCKET:
+    if waiting.obstacle is TracingObstacle.UNIX_SOCKET:
         places = f"at {caller} or at {callee}" if waiting.path else f"perhaps at {callee}"
         return f"{places}, whose Unix socket does not show which connections carry a call; connect them by TCP to see"
     return f"calls wait at {caller} and at {callee}, and they do not show which of them belong to these requests"

@@ -12,7 +12,7 @@ from swarmproof.judge.questions import NOTED
 from swarmproof.records.run.run_info import RunInfo, read_run_info
 from swarmproof.records.run_directory import REPORT_HTML, VERDICT_JSON, RunDirectory
 from swarmproof.report.contents import BROKEN
-from swarmproof.report.hops.waiting import Waiting
+from swarmproof.report.hops.waiting import WaitingPlace
 from swarmproof.report.json_values import mapping
 from swarmproof.report.published.lines import NOT_JUDGED, main_reason
 from swarmproof.report.result import headline_of, result_of
@@ -37,7 +37,7 @@ class Trial:
     #: False after a harness error, which says nothing about the system.
     counts: bool = True
     #: Where its requests waited, if a recovery or a time limit failed. Only `explore` sets it.
-    waiting: Waiting | None = None
+    waiting: WaitingPlace | None = None
     #: What a file for CI has in place of `reason`.
     published_reason: str = NOT_JUDGED
 

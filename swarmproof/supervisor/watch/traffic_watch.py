@@ -15,7 +15,7 @@ from typing import Any, Final, NamedTuple, Protocol
 
 import psutil
 
-from swarmproof.records.hops import Layout
+from swarmproof.records.hops import ServiceLayout
 from swarmproof.records.run.traffic import (
     LOAD,
     UNIDENTIFIED,
@@ -128,7 +128,7 @@ class WatchedTargets(Protocol):
 
 
 def watch_if_needed(
-    testbed: WatchedTargets, load: Sequence[Node], *, may_stray: bool, layout: Layout | None = None
+    testbed: WatchedTargets, load: Sequence[Node], *, may_stray: bool, layout: ServiceLayout | None = None
 ) -> TrafficWatch | None:
     """`may_stray`: the user's script, host or classes say where the load goes. So may a program in front of a target.
 
@@ -147,7 +147,12 @@ class TrafficWatch:
     """
 
     def __init__(
-        self, testbed: WatchedTargets, load: Sequence[Node], layout: Layout | None = None, *, is_checked: bool = True
+        self,
+        testbed: WatchedTargets,
+        load: Sequence[Node],
+        layout: ServiceLayout | None = None,
+        *,
+        is_checked: bool = True,
     ) -> None:
         links = testbed.link_control.opened() if isinstance(testbed.link_control, LinkControl) else []
         self._is_checked, self._links = is_checked, links

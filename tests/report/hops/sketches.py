@@ -1,6 +1,6 @@
 """Records of hops that are given figure by figure."""
 
-from swarmproof.records.hops import AGE_CLASSES, FIRST_AGE_MS, Hop, HopFigures, HopRecord, Layout, Row
+from swarmproof.records.hops import AGE_CLASSES, FIRST_AGE_MS, Hop, HopFigures, HopRecord, HopRow, ServiceLayout
 from swarmproof.records.run.traffic import LOAD
 
 S = 10**9
@@ -25,13 +25,13 @@ def record_of(*phases, idle=None, stores=None):
     length_s = (END_S - BEGIN_S) // len(phases)
     by_second = [idle or {}] * 2 + [phase for phase in phases for _ in range(length_s)]
     rows = [
-        Row(at_s * S, (at_s + 1) * S, {hop(name): figures for name, figures in phase.items()})
+        HopRow(at_s * S, (at_s + 1) * S, {hop(name): figures for name, figures in phase.items()})
         for at_s, phase in enumerate(by_second, BEGIN_S - 2)
     ]
     for row in rows[-length_s:]:
         row.stores = stores or {}
     services = {one.callee: "command" for row in rows for one in row.hops}
-    return HopRecord.of(Layout(services), rows)
+    return HopRecord.of(ServiceLayout(services), rows)
 
 
 def hop(name):

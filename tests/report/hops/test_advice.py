@@ -9,14 +9,14 @@ from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds import LASTING_SLOWDOWN, OPEN_SLOWDOWN
 from swarmproof.judge.public_check import as_check
 from swarmproof.judge.verdict import INVALID, UNKNOWN, Verdict
-from swarmproof.records.hops import Row
+from swarmproof.records.hops import HopRow
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.resources import CpuDemand, Reading, Sample, append_samples
 from swarmproof.records.store_activity import DISK, LOCK, RUNNING, WAL, StoreActivity
 from swarmproof.report.hops.advice import advice_for
-from swarmproof.report.hops.instances import Uneven
-from swarmproof.report.hops.state import CpuLimit, CpuUse, active_queries, cpu_near_limit
-from swarmproof.report.hops.waiting import Multiplied, Obstacle, Onward, Waiting
+from swarmproof.report.hops.instances import UnevenService
+from swarmproof.report.hops.state import CpuLimitKind, CpuUse, active_queries, cpu_near_limit
+from swarmproof.report.hops.waiting import MultipliedCalls, OnwardCalls, TracingObstacle, WaitingPlace
 from swarmproof.report.junit import render_junit
 from swarmproof.report.markdown import run_markdown
 from swarmproof.report.summary import summary_of
@@ -39,40 +39,40 @@ def samples(cores, demand, seconds=range(10)):
     [
         (0.1, IDLE, None),
         (0.1, IDLE._replace(busy=4, runnable=0.3), None),
-        (0.4, IDLE._replace(busy=4, runnable=1), CpuLimit.MACHINE),
-        (2.5, IDLE._replace(busy=3.9), CpuLimit.MACHINE),
+        (0.4, IDLE._replace(busy=4, runnable=1), CpuLimitKind.MACHINE),
+        (2.5, IDLE._replace(busy=3.9), CpuLimitKind.MACHINE),
         (2.5, IDLE._replace(busy=2.8, busiest_process=2.5, busiest_thread=0.4, runnable=2.6), None),
-        (3.8, IDLE._replace(busy=4), CpuLimit.CORES),
-        (0.49, IDLE._replace(quota=0.5), CpuLimit.QUOTA),
+        (3.8, IDLE._replace(busy=4), CpuLimitKind.CORES),
+        (0.49, IDLE._replace(quota=0.5), CpuLimitKind.QUOTA),
         (0.2, IDLE._replace(quota=0.5), None),
-        (1.3, ONE_THREAD, CpuLimit.THREAD),
-        (1.0, IDLE._replace(busiest_process=1.0), CpuLimit.PROCESS),
+        (1.3, ONE_THREAD, CpuLimitKind.THREAD),
+        (1.0, IDLE._replace(busiest_process=1.0), CpuLimitKind.PROCESS),
         (1.0, None, None),
     ],
 )
 def test_the_limit_is_the_one_that_applies(cores, demand, limit):
-    use = cpu_near_limit(samples(cores, demand), [Row(0, 10 * S)], ["app"])
+    use = cpu_near_limit(samples(cores, demand), [HopRow(0, 10 * S)], ["app"])
     assert (use and use.limit) == limit
-    assert use is None or f"{cores:.0%}" in waiting_text(Waiting([hop("load>app")], QUEUED, cpu=use))
+    assert use is None or f"{cores:.0%}" in waiting_text(WaitingPlace([hop("load>app")], QUEUED, cpu=use))
 
 
 def test_only_the_seconds_and_the_service_of_the_line_count():
     recorded = samples(1.3, ONE_THREAD, range(5)) + samples(0.1, IDLE, range(5, 10))
-    assert cpu_near_limit(recorded, [Row(0, 5 * S)], ["app"]).cores == pytest.approx(1.3)
-    assert cpu_near_limit(recorded, [Row(5 * S, 10 * S)], ["app"]) is None
-    assert cpu_near_limit(recorded, [Row(0, 5 * S)], ["db"]) is None
+    assert cpu_near_limit(recorded, [HopRow(0, 5 * S)], ["app"]).cores == pytest.approx(1.3)
+    assert cpu_near_limit(recorded, [HopRow(5 * S, 10 * S)], ["app"]) is None
+    assert cpu_near_limit(recorded, [HopRow(0, 5 * S)], ["db"]) is None
 
 
 def test_one_moment_with_locks_does_not_outweigh_the_other_seconds():
     activities = [StoreActivity(active={WAL: 4})] * 3 + [StoreActivity(lock_waits={"orders": 8})]
-    rows = [Row.from_json(Row(0, S, stores={"db": activity}).to_json()) for activity in activities]
+    rows = [HopRow.from_json(HopRow(0, S, stores={"db": activity}).to_json()) for activity in activities]
     assert list(active_queries(rows, "db").items()) == [(WAL, 3), (LOCK, 2)]
 
 
-POOL = Onward(hop("app>db"), calls(20, 0.1), constant=2)
+POOL = OnwardCalls(hop("app>db"), calls(20, 0.1), constant=2)
 HUNG = replace(QUEUED, replies_per_s=0)
 BEHIND_UNIX = {hop("load>nginx"): calls(20, 1), hop("nginx>app"): replace(HUNG, uncounted=20)}
-BUSY = CpuUse(CpuLimit.THREAD, "app", 1.3, ONE_THREAD)
+BUSY = CpuUse(CpuLimitKind.THREAD, "app", 1.3, ONE_THREAD)
 TOPICS = ("workers", "CPU", "pool", "retries", "locks", "write-ahead", "indexes", "IPC:SyncRep", "app2")
 
 
@@ -82,26 +82,26 @@ TOPICS = ("workers", "CPU", "pool", "retries", "locks", "write-ahead", "indexes"
         ({}, []),
         ({"figures": QUEUED}, ["workers"]),
         ({"figures": calls(20, 1, unread=1)}, []),
-        ({"figures": QUEUED, "rows": [Row(0, S, {hop("load>app"): one}) for one in (QUEUED, HUNG, HUNG)]}, []),
-        ({"figures": QUEUED, "path": list(BEHIND_UNIX), "rows": [Row(0, S, BEHIND_UNIX)]}, ["workers"]),
-        ({"figures": QUEUED, "obstacle": Obstacle.MULTIPLEXED}, []),
+        ({"figures": QUEUED, "rows": [HopRow(0, S, {hop("load>app"): one}) for one in (QUEUED, HUNG, HUNG)]}, []),
+        ({"figures": QUEUED, "path": list(BEHIND_UNIX), "rows": [HopRow(0, S, BEHIND_UNIX)]}, ["workers"]),
+        ({"figures": QUEUED, "obstacle": TracingObstacle.MULTIPLEXED}, []),
         ({"figures": QUEUED, "cpu": BUSY}, ["CPU"]),
-        ({"figures": QUEUED, "cpu": BUSY._replace(limit=CpuLimit.MACHINE)}, ["workers", "CPU"]),
+        ({"figures": QUEUED, "cpu": BUSY._replace(limit=CpuLimitKind.MACHINE)}, ["workers", "CPU"]),
         ({"onward": POOL}, ["pool"]),
         ({"onward": POOL, "figures": QUEUED}, ["workers"]),
         ({"onward": POOL, "figures": calls(20, 1, unread=10)}, ["pool"]),
-        ({"multiplied": Multiplied(hop("nginx>app"), 60, 20, 1), "figures": QUEUED}, ["workers", "retries"]),
+        ({"multiplied": MultipliedCalls(hop("nginx>app"), 60, 20, 1), "figures": QUEUED}, ["workers", "retries"]),
         ({"active": {LOCK: 18, RUNNING: 1}, "onward": POOL}, ["locks"]),
         ({"active": {WAL: 18}}, ["write-ahead"]),
         ({"active": {DISK: 18}}, ["indexes"]),
         ({"active": {RUNNING: 18}, "cpu": BUSY}, ["indexes"]),
         ({"active": {"IPC:SyncRep": 18}}, ["IPC:SyncRep"]),
         ({"active": {LOCK: 1}}, []),
-        ({"uneven": [Uneven("app", ["app2"], ["app1"], 0.98, 0.5, is_partial=False)]}, ["app2"]),
+        ({"uneven": [UnevenService("app", ["app2"], ["app1"], 0.98, 0.5, is_partial=False)]}, ["app2"]),
     ],
 )
 def test_the_advice_rests_on_the_deepest_fact(facts, topics):
-    advice = advice_for(replace(Waiting([hop("load>app")], calls(20, 1)), **facts))
+    advice = advice_for(replace(WaitingPlace([hop("load>app")], calls(20, 1)), **facts))
     assert ([topic for topic in TOPICS if topic in advice], bool(advice)) == (topics, bool(topics))
 
 

@@ -5,12 +5,12 @@ from dataclasses import replace
 
 import pytest
 
-from swarmproof.records.hops import Hop, HopFigures, HopLog, Instances, Layout, Row, read_hops
+from swarmproof.records.hops import Hop, HopFigures, HopInstances, HopLog, HopRow, ServiceLayout, read_hops
 from swarmproof.records.run.traffic import UNIDENTIFIED, Listener
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report.hops.figures import Means
+from swarmproof.report.hops.figures import HopMeans
 from swarmproof.report.hops.instances import find_uneven
-from swarmproof.report.hops.waiting import Question, find_waiting
+from swarmproof.report.hops.waiting import WaitingQuestion, find_waiting
 from swarmproof.report.topics.hops import hop_map
 from swarmproof.supervisor.watch.hops.counting import MAX_PARTS, HopCounter, Route
 from swarmproof.supervisor.watch.hops.watch import Routes
@@ -18,14 +18,14 @@ from tests.report.hops.sketches import PERIOD, S, calls, hop, record_of
 from tests.report.hops.test_waiting_unix import unix
 
 FAST, SLOW = calls(4, 0.03), calls(4, 1.53)
-LIMIT = Question(PERIOD, [PERIOD], limit_s=1.0)
+LIMIT = WaitingQuestion(PERIOD, [PERIOD], limit_s=1.0)
 
 
 def parts(end="callee", **instances):
     whole = HopFigures()
     for name, figures in instances.items():
         whole.add(figures)
-        whole.add_part(Instances(**{end: name}), figures)
+        whole.add_part(HopInstances(**{end: name}), figures)
     return whole
 
 
@@ -65,7 +65,7 @@ def test_the_others_of_many_instances_count_as_one():
 def test_a_paused_instance_is_named_when_it_holds_all_users():
     stuck = calls(2, 10, calls_per_s=0, replies_per_s=0)
     record = record_of(behind_nginx(app1=FAST, app2=FAST), behind_nginx(app1=HopFigures(connections=9), app2=stuck))
-    assert find_waiting(record, Question(PERIOD, fault_ns=115 * S)).place == "app2"
+    assert find_waiting(record, WaitingQuestion(PERIOD, fault_ns=115 * S)).place == "app2"
 
 
 @pytest.mark.parametrize(
@@ -127,8 +127,8 @@ def simulated(rng, per_s, weights, took_s, *, is_least_busy=False):
             for read_s in (second + 0.5, second + 1):
                 if begin_s <= read_s < end_s:
                     instances[name].add(HopFigures(unanswered=0.5, oldest_s=read_s - begin_s))
-        rows.append(Row(second * S, (second + 1) * S, {hop("nginx>app"): parts(**instances)}))
-    return Means(rows)
+        rows.append(HopRow(second * S, (second + 1) * S, {hop("nginx>app"): parts(**instances)}))
+    return HopMeans(rows)
 
 
 @pytest.mark.further
@@ -171,7 +171,9 @@ def test_instances_that_share_a_port_are_not_told_apart():
 def test_the_parts_of_a_row_are_bounded_and_stored(tmp_path):
     counter, run = HopCounter(0), RunDirectory(tmp_path)
     for number in range(2 * MAX_PARTS):
-        counter.add_unix({Route(Hop("nginx", "app"), instances=Instances("", str(number))): HopFigures(connections=1)})
-    HopLog(run, Layout()).append(counter.end_reading(S))
+        counter.add_unix(
+            {Route(Hop("nginx", "app"), instances=HopInstances("", str(number))): HopFigures(connections=1)}
+        )
+    HopLog(run, ServiceLayout()).append(counter.end_reading(S))
     figures = read_hops(run).rows[0].hops[hop("nginx>app")]
     assert (figures.connections, len(figures.by_instance)) == (2 * MAX_PARTS, MAX_PARTS)

@@ -6,9 +6,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from swarmproof.records.hops import Hop
-from swarmproof.report.hops.placing import Size, place
+from swarmproof.report.hops.placing import MapSize, place
 
-SIZES = st.builds(Size, st.integers(60, 210), st.integers(29, 70))
+SIZES = st.builds(MapSize, st.integers(60, 210), st.integers(29, 70))
 
 
 def overlap(first, second):
@@ -34,7 +34,7 @@ def test_nothing_overlaps_and_each_arrow_joins_its_boxes(sizes, data):
 
 
 def test_a_chain_runs_downward_and_a_wide_fan_to_the_right():
-    size = Size(120, 30)
+    size = MapSize(120, 30)
     boxes = dict.fromkeys("abcdefghijklmno", size)
     chain = place(dict.fromkeys("abc", size), dict.fromkeys([Hop("a", "b"), Hop("b", "c")], size)).boxes
     assert chain["a"].y < chain["b"].y < chain["c"].y

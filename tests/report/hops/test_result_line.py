@@ -3,7 +3,7 @@
 import pytest
 
 from swarmproof.judge import judge
-from swarmproof.records.hops import HopLog, Layout, Row
+from swarmproof.records.hops import HopLog, HopRow, ServiceLayout
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyLog, LatencyRecorder
 from swarmproof.report.contents import read_contents
 from swarmproof.report.summary import summary_of
@@ -26,9 +26,9 @@ def contents_of(folder, thresholds, *, hop_s=2.0, failures=0, hops=("load>app", 
     latencies = LatencyLog(run.latency_dir / "w.msgpack", "w")
     latencies.append(recorder.take())
     latencies.close()
-    log = HopLog(run, Layout({"app": "command", "db": "command"}))
+    log = HopLog(run, ServiceLayout({"app": "command", "db": "command"}))
     for at_s in range(LENGTH_S):
-        log.append(Row(NOW + at_s * S, NOW + (at_s + 1) * S, {hop(one): calls(20, hop_s) for one in hops}))
+        log.append(HopRow(NOW + at_s * S, NOW + (at_s + 1) * S, {hop(one): calls(20, hop_s) for one in hops}))
     return read_contents(run, judge(run))
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from benchmarks.hops.watching import Traffic, watch
 from swarmproof.records.run.traffic import read_traffic
-from swarmproof.report.hops.figures import Means
+from swarmproof.report.hops.figures import HopMeans
 
 pytestmark = [pytest.mark.extended, pytest.mark.skipif(sys.platform != "linux", reason="needs sock_diag")]
 
@@ -14,7 +14,7 @@ pytestmark = [pytest.mark.extended, pytest.mark.skipif(sys.platform != "linux", 
 @pytest.mark.parametrize("resets", [False, True])
 def test_a_storm_shows_in_the_rates(tmp_path, resets):
     watched = watch(Traffic(new_per_s=3000, resets=resets), tmp_path, seconds=20)
-    means = Means(watched.rows)
+    means = HopMeans(watched.rows)
     figures = means.into("server")
     assert means.is_thinned
     assert figures.calls_per_s == pytest.approx(watched.calls_per_s, rel=0.15)

@@ -6,7 +6,7 @@ import pytest
 
 from swarmproof.records.hops import joined
 from swarmproof.records.store_activity import StoreActivity
-from swarmproof.report.hops.waiting import Obstacle, Question, find_waiting
+from swarmproof.report.hops.waiting import TracingObstacle, WaitingQuestion, find_waiting
 from swarmproof.report.topics.waiting import waiting_text
 from tests.report.hops.sketches import BEGIN_S, PERIOD, S, calls, hop, record_of
 
@@ -15,11 +15,11 @@ QUEUED = {"load>nginx": calls(20, 2), "nginx>app": calls(20, 2)}
 
 
 def after_fault(record):
-    return checked(find_waiting(record, Question(PERIOD, fault_ns=(BEGIN_S + 15) * S)))
+    return checked(find_waiting(record, WaitingQuestion(PERIOD, fault_ns=(BEGIN_S + 15) * S)))
 
 
 def over_limit(record, limit_s=0.5, share=1.0):
-    return checked(find_waiting(record, Question(PERIOD, [PERIOD], limit_s, share=share)))
+    return checked(find_waiting(record, WaitingQuestion(PERIOD, [PERIOD], limit_s, share=share)))
 
 
 def checked(waiting):
@@ -139,8 +139,8 @@ def test_calls_that_are_always_unanswered_are_not_followed():
 @pytest.mark.parametrize(
     ("behind", "obstacle"),
     [
-        ({"app>stock": calls(30, 0.02, connections=1, busy=1, irregular=1)}, Obstacle.MULTIPLEXED),
-        ({"app>stock": calls(0, 0, connections=0, unix_connections=2)}, Obstacle.UNIX_SOCKET),
+        ({"app>stock": calls(30, 0.02, connections=1, busy=1, irregular=1)}, TracingObstacle.MULTIPLEXED),
+        ({"app>stock": calls(0, 0, connections=0, unix_connections=2)}, TracingObstacle.UNIX_SOCKET),
     ],
 )
 def test_no_service_is_named_where_sockets_cannot_tell(behind, obstacle):
@@ -163,7 +163,7 @@ def test_a_background_worker_does_not_hide_where_calls_were_seen_to_wait(worker,
 
 def test_another_requests_slow_call_is_not_taken_for_that_of_the_limit():
     record = record_of({"load>app": calls(10, 1), "app>payments": calls(5, 1)})
-    assert over_limit(record, share=0.5).obstacle is Obstacle.OTHER_REQUESTS
+    assert over_limit(record, share=0.5).obstacle is TracingObstacle.OTHER_REQUESTS
     assert over_limit(record).service == "payments"
 
 

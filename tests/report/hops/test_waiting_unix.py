@@ -6,7 +6,7 @@ import pytest
 
 from swarmproof.records.hops import HopFigures
 from swarmproof.records.store_activity import StoreActivity
-from swarmproof.report.hops.waiting import Obstacle
+from swarmproof.report.hops.waiting import TracingObstacle
 from swarmproof.report.topics.waiting import waiting_text
 from tests.report.hops.sketches import calls, hop, record_of
 from tests.report.hops.test_waiting import after_fault, over_limit
@@ -58,7 +58,7 @@ def test_a_lock_is_found_without_a_calm_time():
 )
 def test_two_places_remain_where_nothing_shows_the_calls(calm, slow, obscure):
     found = after_fault(record_of(CALM | calm, SLOW | slow))
-    assert (found.service, found.obstacle, found.obscure) == ("", Obstacle.UNIX_SOCKET, hop(obscure))
+    assert (found.service, found.obstacle, found.obscure) == ("", TracingObstacle.UNIX_SOCKET, hop(obscure))
 
 
 def test_inferred_calls_are_not_quoted():

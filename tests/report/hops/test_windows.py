@@ -3,7 +3,7 @@
 import pytest
 
 from swarmproof.records.run.traffic import UNIDENTIFIED
-from swarmproof.report.hops.figures import Comparison
+from swarmproof.report.hops.figures import HopComparison
 from swarmproof.report.topics.hops import hop_map
 from swarmproof.report.topics.waiting import load_period
 from tests.judge.checks.test_evidence import NOW
@@ -20,7 +20,7 @@ def test_the_load_ends_when_no_more_tasks_are_due(tmp_path):
 def test_the_seconds_before_a_fault_was_confirmed_are_in_no_period():
     record = record_of({"load>app": calls(10, 0.1)}, {"load>app": calls(10, 3)})
     requested_ns, effect_ns = 115 * S, 119 * S
-    found = Comparison.of(record, PERIOD, [(effect_ns, PERIOD[1])], [(requested_ns, effect_ns)])
+    found = HopComparison.of(record, PERIOD, [(effect_ns, PERIOD[1])], [(requested_ns, effect_ns)])
     assert [means[hop("load>app")].unanswered for means in (found.before, found.during)] == pytest.approx([1, 30])
 
 

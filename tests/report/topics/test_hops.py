@@ -6,7 +6,7 @@ from itertools import pairwise
 import pytest
 from playwright.sync_api import expect
 
-from swarmproof.records.hops import HopFigures, HopLog, HopRecord, Layout, Row
+from swarmproof.records.hops import HopFigures, HopLog, HopRecord, HopRow, ServiceLayout
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.store_activity import StoreActivity
 from swarmproof.report.contents import read_contents
@@ -106,8 +106,8 @@ def test_inferred_callers_and_thinned_rows_are_marked():
 def test_the_map_and_its_charts_are_bounded():
     many = hop_map(record_of({f"load>s{number}": calls(number + 1, 0.1) for number in range(70)}), PERIOD, [])
     assert (len(many.hops), many.omitted) == (MAX_HOPS, 70 - MAX_HOPS)
-    rows = [Row(at * S, (at + 1) * S, {hop("load>app"): calls(20, 0.1)}) for at in range(100, 1100)]
-    record = HopRecord.of(Layout(), rows)
+    rows = [HopRow(at * S, (at + 1) * S, {hop("load>app"): calls(20, 0.1)}) for at in range(100, 1100)]
+    record = HopRecord.of(ServiceLayout(), rows)
     series = hop_series(record, hop_map(record, PERIOD, []).hops, 100)
     assert len(series["hops"][0]["unanswered"]) == len(series["edges"]) - 1 <= MAX_POINTS
     assert (series["edges"][0], series["edges"][-1]) == (0, 1000)
@@ -145,7 +145,7 @@ def test_only_a_run_that_passed_has_it_folded(valid, invalid):
         (["kubernetes"], "Linux", None, "Kubernetes"),
         (["command"], "macOS-14", None, "Linux"),
         (["command"], "Linux", None, "releases"),
-        (["command"], "Linux", HopRecord(Layout(unavailable="the reason")), "the reason"),
+        (["command"], "Linux", HopRecord(ServiceLayout(unavailable="the reason")), "the reason"),
     ],
 )
 def test_a_run_without_hops_has_one_line(valid, kinds, system, record, word):

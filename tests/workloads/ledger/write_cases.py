@@ -348,7 +348,7 @@ def overridden(shop, orders):
 def outside_blocks(shop):
     """Return what a subscriber hears of requests that no block covers."""
     from swarmproof.load.locust_adapter.attempts.subscription import subscribe
-    from swarmproof.load.tracking.call_log import LISTENERS, Moment, unobserved
+    from swarmproof.load.tracking.call_log import LISTENERS, CallMoment, unobserved
 
     heard = []
     subscribe(heard.append)
@@ -362,7 +362,7 @@ def outside_blocks(shop):
             response.failure("no")
     with locust.events.request.measure("SQL", "insert"):
         pass
-    LISTENERS[Moment.ENDED].pop()
+    LISTENERS[CallMoment.ENDED].pop()
     assert not any(call.in_block or call.ended_ns < call.sent_ns for call in heard)
     return [
         [call.path + call.query, call.request.decode(), call.delivery.name, call.code, call.destination, call.name]
@@ -374,15 +374,15 @@ def outside_blocks(shop):
 def frequent_requests(shop):
     """Return how many requests outside blocks were examined, and how many only counted."""
     from swarmproof.load.locust_adapter.attempts.subscription import subscribe, unsubscribe
-    from swarmproof.load.tracking.call_log import WATCHED, Moment
+    from swarmproof.load.tracking.call_log import WATCHED, CallMoment
     from swarmproof.workloads.ledger.recording import untracked
 
     WATCHED.clear()
     untracked.FIRST_REQUESTS, collector = 2, untracked.Untracked()
-    subscribe(collector.on_attempt, Moment.BEGUN)
+    subscribe(collector.on_attempt, CallMoment.BEGUN)
     for number in range(40):
         shop.send("", 200 if number % 9 else "close", to=f"/orders/{number}")
-    unsubscribe(collector.on_attempt, Moment.BEGUN)
+    unsubscribe(collector.on_attempt, CallMoment.BEGUN)
     (kind,) = collector.about([])
     return len(kind.ends_ns), kind.omitted
 

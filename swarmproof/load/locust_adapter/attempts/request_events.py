@@ -12,7 +12,7 @@ from swarmproof.load.locust_adapter.frames import caught_by_locust
 from swarmproof.load.locust_adapter.http_clients.session_calls import note_report
 from swarmproof.load.tracking.call_log import CallLog, current_log, log_for, split_url
 from swarmproof.load.tracking.call_outcomes import GRPC, CallKind, CallOutcome, ScriptDecision
-from swarmproof.load.tracking.recorder import Recorded
+from swarmproof.load.tracking.recorder import RecordedStart
 from swarmproof.records.histories.attempts import READING, Delivery, ServerAnswer
 
 #: A longer response time is not believed.
@@ -24,7 +24,7 @@ def on_request(request_type: Any = "", name: Any = "", exception: Any = None, **
         return
     if log_for(method := str(request_type).upper()) is None:
         return
-    if isinstance(details.get("start_time"), Recorded) and (method == GRPC or not log.in_block):
+    if isinstance(details.get("start_time"), RecordedStart) and (method == GRPC or not log.in_block):
         return  # our own client has reported the call
     log.drop_unobserved()
     status, took_ms = attribute_of(details.get("response"), "status_code"), details.get("response_time", 0)

@@ -9,13 +9,13 @@ from swarmproof.load.locust_adapter.attempts.http_libraries import observe_httpx
 from swarmproof.load.locust_adapter.attempts.request_events import on_request
 from swarmproof.load.locust_adapter.attempts.sockets import observe_sockets
 from swarmproof.load.locust_adapter.http_clients.in_flight import wrap_sessions
-from swarmproof.load.tracking.call_log import LISTENERS, Listener, Moment
+from swarmproof.load.tracking.call_log import LISTENERS, CallMoment, Listener
 
 # At once: a listener that comes after our clients have been made would make them fire an event for each success.
 events.request.add_listener(on_request)
 
 
-def subscribe(listener: Listener, moment: Moment = Moment.ENDED) -> None:
+def subscribe(listener: Listener, moment: CallMoment = CallMoment.ENDED) -> None:
     """Pass each attempt of this process that may write to `listener`, from now on. Idempotent."""
     observe_imported_clients()
     if listener not in LISTENERS.setdefault(moment, []):
@@ -38,7 +38,7 @@ def _observe_locusts_clients() -> None:
     events.test_start.add_listener(lambda **_: observe_imported_clients())
 
 
-def unsubscribe(listener: Listener, moment: Moment = Moment.ENDED) -> None:
+def unsubscribe(listener: Listener, moment: CallMoment = CallMoment.ENDED) -> None:
     """A listener may call this itself. Without listeners, clients build no records."""
     if others := [other for other in LISTENERS.pop(moment, ()) if other != listener]:
         LISTENERS[moment] = others

@@ -26,7 +26,7 @@ from swarmproof.load.locust_adapter.users import STOPPING, enclosing_sets
 from swarmproof.load.tracking.exception_state import exception_state
 from swarmproof.load.tracking.internal_errors import bookkeeping
 from swarmproof.load.tracking.task_runs import WholeRun
-from swarmproof.load.tracking.user_life import Lane, UserLife, count_diverted_block
+from swarmproof.load.tracking.user_life import TaskLane, UserLife, count_diverted_block
 from swarmproof.records.measurements.task_times import TaskEnd, TaskScope
 
 
@@ -41,7 +41,7 @@ def begin_run(life: UserLife, task: Any = None) -> WholeRun:
     return WholeRun(monotonic_ns() - lateness_ns(), life.service.served_ns, life.service.tried_ns, task)
 
 
-def run_task_set(run: Callable[[Any], None], parent: Any, task_set: type, life: UserLife, lane: Lane) -> None:
+def run_task_set(run: Callable[[Any], None], parent: Any, task_set: type, life: UserLife, lane: TaskLane) -> None:
     """Call `run(task_set)`, which returns or raises when the user leaves that task set."""
     is_step = begin_step(parent, life, lane)
     if not is_step and issubclass(task_set, SequentialTaskSet):
@@ -71,7 +71,7 @@ def run_task_set(run: Callable[[Any], None], parent: Any, task_set: type, life: 
 
 
 @bookkeeping
-def _count_lost_arrival(task_set: type, life: UserLife, lane: Lane) -> None:
+def _count_lost_arrival(task_set: type, life: UserLife, lane: TaskLane) -> None:
     """A task set was left before its first task. If that has cost an arrival, it is a run that sent nothing."""
     if unused_arrival() and not can_pass_on():
         name = task_name(task_set)
@@ -79,7 +79,7 @@ def _count_lost_arrival(task_set: type, life: UserLife, lane: Lane) -> None:
 
 
 @bookkeeping
-def begin_step(task_set: Any, life: UserLife, lane: Lane) -> bool:
+def begin_step(task_set: Any, life: UserLife, lane: TaskLane) -> bool:
     """Return whether the next task of this task set is part of a pass. Begin the pass if it is its first step."""
     if lane.sequence is None:
         sequences = [one for one in enclosing_sets(task_set) if isinstance(one, SequentialTaskSet)]
@@ -88,14 +88,14 @@ def begin_step(task_set: Any, life: UserLife, lane: Lane) -> bool:
 
 
 @bookkeeping
-def end_step(task_set: Any, life: UserLife, lane: Lane, error: BaseException | None = None) -> None:
+def end_step(task_set: Any, life: UserLife, lane: TaskLane, error: BaseException | None = None) -> None:
     """End the pass if this was its last step. If the step leaves its task set, `run_task_set` decides."""
     if not isinstance(error, GreenletExit | StopUser | StopTest | InterruptTaskSet) and not task_goes_on(task_set):
         _end_pass(life, lane, False)
 
 
 @bookkeeping
-def _end_pass(life: UserLife, lane: Lane, was_cut_off: bool) -> None:
+def _end_pass(life: UserLife, lane: TaskLane, was_cut_off: bool) -> None:
     if (run := lane.sequence) is not None:
         lane.sequence = None
         _record(run, life, (TaskScope.SEQUENCE, task_name(run.task)), was_cut_off)

@@ -5,12 +5,17 @@ failed and unknown ones too (a timeout that a user waited for is a latency). One
 only counted, as cancelled: a reply that was on its way says nothing by when the run ended. But if it had waited longer
 than replies take, it went unanswered: its outcome is unknown, and it counts with the time that it had waited.
 
-`LatencyRecorder` (latency_recorder.py) is the hot path of a load generator. Its `take` gives a *delta*, plain data
-that can be sent or written; `LatencyStore` adds deltas up and answers questions. Seconds are of the machine's monotonic
-clock.
+The way of a request's time, in seconds of the machine's monotonic clock:
 
-`store` adds deltas up and makes views, `rows` holds what was added, `figures` answers the questions, `summary` has a
-table's row, and `files` reads the deltas of a run.
+1. `latency_recorder.LatencyRecorder.record` counts it in the histograms of its second.
+2. `load.tracking.recorder.Recorder.flush` takes these as a *delta*, plain data that can be sent, and appends it to the
+   process's file.
+3. `store.LatencyStore.load` adds up the deltas of all processes.
+4. `figures.LatencyFigures.summary` takes the percentiles of the sum.
+5. `report.topics.table.console_table` makes the lines of the table.
+
+`rows` holds what was added, and `summary` has a table's row. `files` and `merged_file` read the deltas of a run, and
+`loader` keeps a store for all steps of a command. `recorded_counts` adds up what the control counts are compared with.
 """
 
 from swarmproof.records.measurements.latency.figures import Abandoned

@@ -17,7 +17,7 @@ from swarmproof.records.run.resources import ResourceReader
 from swarmproof.records.run.run_info import Machine
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.contents import Contents, read_contents
-from swarmproof.report.hops.waiting import Waiting
+from swarmproof.report.hops.waiting import WaitingPlace
 from swarmproof.supervisor.search.capacity.bracket import GROWTH
 from swarmproof.supervisor.search.capacity.doubts import StepLimits
 from swarmproof.supervisor.search.capacity.goal import Goal
@@ -84,7 +84,7 @@ class Step:
     #: None if its outcome does not depend on the number of requests.
     size: SampleSize | None = None
     #: Where its requests waited, if it failed by its times, rate or failures, and its hops were recorded.
-    waiting: Waiting | None = None
+    waiting: WaitingPlace | None = None
     #: Whether a feed had no row for some users, so that further ones would get none either.
     lacks_rows: bool = False
 

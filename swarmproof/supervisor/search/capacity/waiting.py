@@ -5,7 +5,7 @@ from typing import Final
 
 from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.report.contents import Contents
-from swarmproof.report.hops.waiting import Question, Waiting
+from swarmproof.report.hops.waiting import WaitingPlace, WaitingQuestion
 from swarmproof.report.topics.waiting import load_period, time_and_share, waiting_or_problem, waiting_with_state
 from swarmproof.supervisor.search.capacity.goal import Goal
 from swarmproof.supervisor.search.capacity.window import Window
@@ -16,7 +16,7 @@ _SLOWER: Final = 2
 _LEAST_WAIT_S: Final = 0.2
 
 
-def waiting_in(contents: Contents, window: Window, goal: Goal, usual_p99_s: float | None) -> Waiting | None:
+def waiting_in(contents: Contents, window: Window, goal: Goal, usual_p99_s: float | None) -> WaitingPlace | None:
     """`usual_p99_s` is the lowest of the steps that have passed. Return None if the run has no record of its hops.
 
     A service that is always slow is not the limit, so calls count only beyond a time limit or their usual time.
@@ -25,7 +25,7 @@ def waiting_in(contents: Contents, window: Window, goal: Goal, usual_p99_s: floa
         return None
     load = load_period(contents)
     limit_s, share = _missed_time_limit(window, goal) or (_unusual_time_s(window, usual_p99_s), 1.0)
-    question = Question(load, [(window.start * NS_PER_S, load[1])], limit_s, share=share)
+    question = WaitingQuestion(load, [(window.start * NS_PER_S, load[1])], limit_s, share=share)
     return waiting_or_problem(partial(waiting_with_state, contents, contents.hops, question))
 
 

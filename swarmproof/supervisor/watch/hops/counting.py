@@ -1,11 +1,11 @@
-"""Adds up readings of connections to one `Row` a second. The supervisor's traffic watch reads the sockets."""
+"""Adds up readings of connections to one `HopRow` a second. The supervisor's traffic watch reads the sockets."""
 
 from collections import defaultdict
 from collections.abc import Mapping
 from typing import Final, NamedTuple
 
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
-from swarmproof.records.hops import HANDSHAKE_SEGMENTS, Hop, HopFigures, Instances, Row
+from swarmproof.records.hops import HANDSHAKE_SEGMENTS, Hop, HopFigures, HopInstances, HopRow
 from swarmproof.records.run.traffic import LOAD
 from swarmproof.supervisor.watch.hops.connections import Connection, awaits_reply, is_in_step
 from swarmproof.targets.runtime.sockets.socket_tables import ESTABLISHED, SYN_SENT, InetSocket, as_client
@@ -33,7 +33,7 @@ class Route(NamedTuple):
     hop: Hop
     #: It leads from one of the run's links to the service. Its calls are counted where they entered the link.
     is_behind_link: bool = False
-    instances: Instances = Instances()
+    instances: HopInstances = HopInstances()
 
 
 class HopCounter:
@@ -41,7 +41,7 @@ class HopCounter:
 
     def __init__(self, now_ns: int) -> None:
         #: Since the last row: totals in the rates, and the sums of the readings in the other figures.
-        self._sums: dict[Hop, dict[Instances, HopFigures]] = {}
+        self._sums: dict[Hop, dict[HopInstances, HopFigures]] = {}
         self._parts = 0
         self._begin_ns, self._readings = now_ns, 0
         self._is_thinned = False
@@ -118,12 +118,12 @@ class HopCounter:
     def note_lost_reports(self) -> None:
         self._is_thinned = True
 
-    def end_reading(self, now_ns: int) -> Row | None:
+    def end_reading(self, now_ns: int) -> HopRow | None:
         """Return the row that this reading completes, if it is the first in its second."""
         self._readings += 1
         if now_ns // NS_PER_S == self._begin_ns // NS_PER_S or now_ns - self._begin_ns < NS_PER_S // 4:
             return None
-        row = Row(self._begin_ns, now_ns, is_thinned=self._is_thinned)
+        row = HopRow(self._begin_ns, now_ns, is_thinned=self._is_thinned)
         for hop, parts in self._sums.items():
             figures = row.hops[hop] = HopFigures()
             for instances, sums in parts.items():
@@ -146,7 +146,7 @@ class HopCounter:
             if len(self._sums) >= MAX_HOPS:
                 return None
             parts = self._sums[route.hop] = {}
-        instances = route.instances if route.instances in parts or self._parts < MAX_PARTS else Instances()
+        instances = route.instances if route.instances in parts or self._parts < MAX_PARTS else HopInstances()
         if (sums := parts.get(instances)) is None:
             sums = parts[instances] = HopFigures()
             self._parts += any(instances)

@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from typing import Final
 
-from swarmproof.records.hops import Hop, HopLog, Instances, Layout, Row
+from swarmproof.records.hops import Hop, HopInstances, HopLog, HopRow, ServiceLayout
 from swarmproof.records.run.internal_errors import line_of
 from swarmproof.records.run.traffic import LOAD, UNIDENTIFIED, UNIX, Listener, host_and_port, is_loopback_host
 from swarmproof.records.run_directory import RunDirectory
@@ -97,8 +97,8 @@ class Routes:
 
     def _route(self, hop: Hop, caller: str, member: str, is_behind_link: bool = False) -> Route:
         callers, callees = self._sizes[hop.caller] or 1, self._sizes[hop.callee] or 1
-        instances = Instances(caller if callers > 1 else "", member if callees > 1 else "")
-        return Route(hop, is_behind_link, instances if callers * callees <= _MAX_PAIRS else Instances())
+        instances = HopInstances(caller if callers > 1 else "", member if callees > 1 else "")
+        return Route(hop, is_behind_link, instances if callers * callees <= _MAX_PAIRS else HopInstances())
 
 
 def why_failed(error: Exception) -> str:
@@ -109,11 +109,11 @@ def why_failed(error: Exception) -> str:
 class HopWatch:
     """Without a layout it records nothing. Call its methods from one thread at a time, except `note_activity`."""
 
-    def __init__(self, layout: Layout | None, targets: Sequence[Target] = ()) -> None:
+    def __init__(self, layout: ServiceLayout | None, targets: Sequence[Target] = ()) -> None:
         self._layout, self._targets = layout, targets
         self._counter: HopCounter | None = None
         self._stores: StorePoller | None = None
-        self._idle: deque[Row] = deque(maxlen=_IDLE_ROWS)
+        self._idle: deque[HopRow] = deque(maxlen=_IDLE_ROWS)
         self._log: HopLog | None = None
         self._activities: dict[str, tuple[float, StoreActivity]] = {}
         self._problem = layout.unavailable if layout else ""
@@ -216,7 +216,7 @@ class HopWatch:
                 self._stores.stop()
         self._log = None
 
-    def _add_row(self, row: Row) -> None:
+    def _add_row(self, row: HopRow) -> None:
         if self._is_first_row:  # its counters include all that the connections carried before the watch began
             self._is_first_row = False
             for whole in row.hops.values():
@@ -227,12 +227,14 @@ class HopWatch:
         (self._idle if self._log is None else self._log).append(row)
 
 
-def layout_of(targets: Sequence[Target], dependencies: Mapping[str, Collection[str]], given: Sequence[str]) -> Layout:
+def layout_of(
+    targets: Sequence[Target], dependencies: Mapping[str, Collection[str]], given: Sequence[str]
+) -> ServiceLayout:
     """`dependencies`: for each target, those that it refers to. `given`: the load's hosts and variables."""
     try:
-        return Layout({target.name: target.kind for target in targets}, _callers(targets, dependencies, given))
+        return ServiceLayout({target.name: target.kind for target in targets}, _callers(targets, dependencies, given))
     except Exception as error:
-        return Layout(unavailable=why_failed(error))
+        return ServiceLayout(unavailable=why_failed(error))
 
 
 def _callers(

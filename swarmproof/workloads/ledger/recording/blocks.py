@@ -11,7 +11,7 @@ from urllib.parse import quote, quote_plus
 from gevent import Greenlet, GreenletExit, getcurrent
 
 from swarmproof.load.locust_adapter.runtime.jobs import Job, Submit, intercept_jobs
-from swarmproof.load.tracking.call_log import LISTENERS, OBSERVERS, WATCHED, CallLog, Moment
+from swarmproof.load.tracking.call_log import LISTENERS, OBSERVERS, WATCHED, CallLog, CallMoment
 from swarmproof.load.tracking.call_outcomes import CallKind, CallOutcome
 from swarmproof.records.histories.attempts import Delivery
 from swarmproof.workloads.ledger.recording.attempts import BlockAttempt
@@ -19,7 +19,7 @@ from swarmproof.workloads.ledger.recording.attempts import BlockAttempt
 #: A shorter ref could occur in an unrelated request by chance.
 MIN_SEARCHED_LENGTH: Final = 6
 _NEVER_ESCAPED: Final = f"{string.digits}{string.ascii_letters}-_.~".encode()
-_BEGUN: Final = Moment.BEGUN
+_BEGUN: Final = CallMoment.BEGUN
 
 
 def _unseen(client: str) -> CallOutcome:

@@ -22,7 +22,7 @@ from swarmproof.core.redaction import redact
 from swarmproof.load.locust_adapter.attempts.subscription import subscribe
 from swarmproof.load.script.observers import is_observing
 from swarmproof.load.setups.registry import SETUPS
-from swarmproof.load.tracking.call_log import MAX_SKIPPED, SKIPPED, Moment, request_key
+from swarmproof.load.tracking.call_log import MAX_SKIPPED, SKIPPED, CallMoment, request_key
 from swarmproof.load.tracking.call_outcomes import CallKind, CallOutcome
 from swarmproof.load.tracking.greenlet_state import greenlet_state
 from swarmproof.load.tracking.recorder import recorder
@@ -130,14 +130,14 @@ class Untracked:
     def follow_setups(self) -> None:
         """Also collect the requests of the setups, from their first block on."""
         self._setups_until_ns = math.inf
-        subscribe(self.on_attempt, Moment.BEGUN)
+        subscribe(self.on_attempt, CallMoment.BEGUN)
 
     def on_test_start(self, **_: Any) -> None:
         if self._setups_until_ns:
             self._setups_until_ns = time.monotonic_ns()
         else:
             self.reset()
-        subscribe(self.on_attempt, Moment.BEGUN)
+        subscribe(self.on_attempt, CallMoment.BEGUN)
 
     @contextlib.contextmanager
     def reading(self) -> Iterator[None]:

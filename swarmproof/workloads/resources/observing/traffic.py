@@ -10,7 +10,7 @@ from gevent import getcurrent
 
 from swarmproof.load.locust_adapter.attempts.subscription import subscribe
 from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS
-from swarmproof.load.tracking.call_log import Moment
+from swarmproof.load.tracking.call_log import CallMoment
 from swarmproof.load.tracking.call_outcomes import CallKind, CallOutcome
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.histories import resource_notes as notes
@@ -101,4 +101,4 @@ def _on_attempt(attempt: CallOutcome) -> None:
 def watch_clients() -> None:
     """From now on, in this process."""
     INTERCEPTORS.append(_on_call)
-    subscribe(_on_attempt, Moment.BEGUN)
+    subscribe(_on_attempt, CallMoment.BEGUN)

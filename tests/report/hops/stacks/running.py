@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import psycopg
 
-from swarmproof.records.hops import Row
+from swarmproof.records.hops import HopRow
 from tests.report.hops.stacks.cases import Case
 from tests.report.hops.stacks.deployment import CALM_S
 from tests.support.real_runs import RealRun, Result, count_in
@@ -59,7 +59,7 @@ def logged_calls(folder: Path, service: str) -> list[list[Call]]:
     return list(by_address.values())
 
 
-def logged_figures(calls: Sequence[Call], rows: Sequence[Row]) -> Figures:
+def logged_figures(calls: Sequence[Call], rows: Sequence[HopRow]) -> Figures:
     """Return what the log says about the seconds of these rows."""
     periods = [(row.begin_ns / 1e9, row.end_ns / 1e9) for row in rows]
     length_s, pairs = sum(row.length_s for row in rows), list(product(calls, periods))

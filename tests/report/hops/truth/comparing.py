@@ -5,8 +5,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from swarmproof.records.hops import Row, read_hops
-from swarmproof.report.hops.figures import Means
+from swarmproof.records.hops import HopRow, read_hops
+from swarmproof.report.hops.figures import HopMeans
 from tests.report.hops.truth.cases import Case
 from tests.support.real_runs import RealRun, count_in
 
@@ -36,7 +36,7 @@ class Compared(NamedTuple):
     #: By how much the queue grows in a row. A row's last reading is at its end, so it leads the mean.
     growth: float
     callers: set[str]
-    rows: Sequence[Row]
+    rows: Sequence[HopRow]
 
 
 def compare(case: Case, folder: Path) -> list[Compared]:
@@ -58,7 +58,7 @@ def compare(case: Case, folder: Path) -> list[Compared]:
     assert record
     assert not record.layout.unavailable, record
     rows = [row for row in record.rows if begin_s <= row.begin_ns / 1e9 and row.end_ns / 1e9 <= end_s]
-    means, found = Means(rows), []
+    means, found = HopMeans(rows), []
     for service in ("nginx", "app") if case.nginx else ("app",):
         is_sync = service == "app" and case.server == "sync"
         calls, period = _calls(folder / f"{service}.log", offset_s), (rows[0].begin_ns / 1e9, rows[-1].end_ns / 1e9)

@@ -9,7 +9,7 @@ import pytest
 from swarmproof.records.store_activity import WAL
 from swarmproof.report.contents import read_contents
 from swarmproof.report.hops.advice import advice_for
-from swarmproof.report.hops.state import CpuLimit
+from swarmproof.report.hops.state import CpuLimitKind
 from swarmproof.report.topics.waiting import waiting_of
 from tests.support.components import require, require_postgres
 from tests.support.real_runs import real_run
@@ -61,15 +61,15 @@ def test_the_cpu_use_is_that_of_the_log(tmp_path, name):
     (tmp_path / "app.js").write_text(NODE)
     core = str(max(os.sched_getaffinity(0)))
     way, command, limit = {
-        "worker": lambda: ("compute", gunicorn(), CpuLimit.THREAD),
-        "threads": lambda: ("compute", gunicorn("--threads=8"), CpuLimit.PROCESS),
-        "children": lambda: ("child", [require("taskset"), "-c", core, *gunicorn("--workers=3")], CpuLimit.CORES),
-        "pinned": lambda: ("compute", [require("taskset"), "-c", core, *gunicorn("--workers=3")], CpuLimit.CORES),
-        "node": lambda: ("", [require("node"), str(tmp_path / "app.js"), "{port}"], CpuLimit.THREAD),
+        "worker": lambda: ("compute", gunicorn(), CpuLimitKind.THREAD),
+        "threads": lambda: ("compute", gunicorn("--threads=8"), CpuLimitKind.PROCESS),
+        "children": lambda: ("child", [require("taskset"), "-c", core, *gunicorn("--workers=3")], CpuLimitKind.CORES),
+        "pinned": lambda: ("compute", [require("taskset"), "-c", core, *gunicorn("--workers=3")], CpuLimitKind.CORES),
+        "node": lambda: ("", [require("node"), str(tmp_path / "app.js"), "{port}"], CpuLimitKind.THREAD),
     }[name]()
     result, waiting = run(tmp_path, way, command)
     assert waiting.service == "app"
-    assert waiting.cpu.limit in (limit, CpuLimit.MACHINE)  # other tests may be running
+    assert waiting.cpu.limit in (limit, CpuLimitKind.MACHINE)  # other tests may be running
     assert waiting.cpu.cores == pytest.approx(logged_cores(tmp_path, waiting.rows), abs=0.12)
     assert advice_for(waiting) in result.fields.next_steps[0]
 
