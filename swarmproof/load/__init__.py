@@ -1,18 +1,20 @@
-"""The load generator. Code that runs in Locust's processes, whatever the protocol, belongs here.
+"""The load generator: code that runs in Locust's processes, whatever the protocol. Imports only go down this list.
 
-The package has floors, and imports only go down. "Layers of load" in pyproject.toml has the exact order.
+    api             what a script imports; the import attaches swarmproof to Locust
+    process         a master, local runner or worker: puts the rest together, and follows Locust's events
+    feeds           rows of files and queues for the users
+    final_reading   reads back after the load what the users wrote
+    scheduling      when users start and requests are due
+    fleet           how workers join, and what passes between them and the master
+    setups          the `@setup` functions and their values
+    rehearsal       Locust's side of `swarmproof try`
+    control         the planned times of a load, and the state that the packages above share
+    script          observes the script: its exceptions, tasks, users and foreign clients
+    startup         what a process is told; the supervisor imports it too
+    web_guard       who may use Locust's web UI
+    options         the options, and how to read them
+    locust_adapter  the only place that patches Locust
+    tracking        the live state of greenlets, calls and streams
 
-    user, metrics, numbering, ...    what a script imports; importing it attaches the extension
-    extension                        puts the floors below together, and connects them to Locust's events
-    web, monitoring                  show a run in progress
-    client, calls, connections, ...  the machinery under the users, and the scheduler
-    final_reading, setups            what a script does after and before its load
-    fleet                            how workers join, and what passes between them and the master
-    control                          steers the load, and holds the state that the floors above share
-    measuring, observing             what a process notes about its own users
-    startup                          what a process is told; the supervisor imports it too
-    locust_adapter                   the only place that patches Locust
-
-To follow one request read `client.py` (`Client.perform`), `connections/connection.py` (`Connection.exchange`) and
-`recording/requests.py`; the rest answers questions that those raise. With `--engine` it begins in `engine/loop.py`.
+Requests are made in `swarmproof.client`. The web UI and the reports are reached through `core.features`.
 """

@@ -37,6 +37,7 @@ from swarmproof.records.run_directory import (
     VERDICT_JSON,
     RunDirectory,
 )
+from swarmproof.records.run_files import RunFiles
 from swarmproof.report import summary
 from swarmproof.report.contents import Contents
 from swarmproof.report.failures import Failure, failures_from
@@ -47,7 +48,6 @@ from swarmproof.report.topics.table import names_with_total
 from swarmproof.report.topics.waiting import load_period
 from swarmproof.targets.runtime.control import ControlError, Reply, ask
 from swarmproof.web.live_charts import LiveCharts
-from swarmproof.web.monitoring.run_files import RunFiles
 
 if TYPE_CHECKING:
     from swarmproof.load.control.environment_state import CommanderView

@@ -21,6 +21,7 @@ from gevent import Timeout
 from swarmproof.client.connections.dialling import connect_to, connect_to_any
 from swarmproof.client.recording.failures import CertificateRefused, ConnectFailed
 from swarmproof.core.network.addresses import format_address
+from swarmproof.core.network.tls_errors import NOT_TLS_REASONS
 from swarmproof.protocols.websocket_events import MAX_MESSAGE_BYTES
 
 # The most plaintext that a TLS record carries: a read of this size leaves nothing behind in OpenSSL.
@@ -38,8 +39,6 @@ _REFUSALS: Final = {
     errno.EADDRNOTAVAIL: "out of local ports: too many connections to one address",
 }
 
-# OpenSSL's words for an answer that is no TLS, of its versions before and since 3.2.
-NOT_TLS_REASONS: Final = ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE")
 _TLS_REASONS: Final = dict.fromkeys(NOT_TLS_REASONS, "the server on that port does not speak TLS")
 
 

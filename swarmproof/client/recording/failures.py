@@ -79,6 +79,8 @@ class ConnectionLost(RequestFailure):
 class ConnectFailed(RequestFailure):
     """No connection could be made: the request was never sent."""
 
+    lacks_connection = True
+
 
 class CertificateRefused(ConnectFailed):
     """The server's certificate failed verification."""
@@ -94,6 +96,7 @@ class SetupFailed(ConnectFailed):
     def __init__(self, cause: RequestFailure, step: str) -> None:
         super().__init__(f"{step} failed: {cause}")
         self.cause, self.is_overload = cause, cause.is_overload
+        self.setup_failure = cause
 
 
 class WrongNode(RequestFailure):
@@ -163,6 +166,7 @@ class UserCodeRaised(RequestFailure):
 
     def __init__(self, error: BaseException, *, is_told: bool = False) -> None:
         self.error = error
+        self.script_error = error
         self.is_told = is_told
         self.is_check = isinstance(error, AssertionError)
         what = "an assert of the scenario failed" if self.is_check else "the scenario's code raised"

@@ -1,1 +1,1 @@
-"""Steers a load: its planned times, its early end, and the state that the higher floors share."""
+"""Steers a load: its planned times, its early end, slices of time for work beside the users, and shared state."""

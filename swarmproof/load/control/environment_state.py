@@ -38,7 +38,7 @@ class LoadScheduler(Protocol):
 
 
 class CommanderView(Protocol):
-    """What the lower floors may use of `swarmproof.load.process.processes.master.Commander`."""
+    """What other packages may use of `swarmproof.load.process.processes.master.Commander`."""
 
     environment: Environment
     timer: RunTimer

@@ -72,7 +72,7 @@ def _wait_as_spare() -> None:
 def run_planned(job: PlannedJob) -> None:
     settings = prepare_planned_job(job)
     if isinstance(job, ReadJob):
-        from swarmproof.load.process.final_reading.stores import read_instead_of_loading
+        from swarmproof.load.final_reading.stores import read_instead_of_loading
 
         read_instead_of_loading(job)
     elif isinstance(job, RolesJob):

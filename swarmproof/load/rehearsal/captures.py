@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
-from swarmproof.client.connections.transport import NOT_TLS_REASONS
+from swarmproof.core.network.tls_errors import NOT_TLS_REASONS
 from swarmproof.core.redaction.credentials import Credentials
 from swarmproof.core.redaction.logs import MARGIN_BYTES
 from swarmproof.load.script.exchanges import DETAILED_CHARS, RawExchange

@@ -16,7 +16,6 @@ from weakref import WeakKeyDictionary
 
 from gevent import get_hub, getcurrent
 
-from swarmproof.client.recording.failures import ConnectFailed, SetupFailed, UserCodeRaised
 from swarmproof.core.redaction.credentials import Credentials
 from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.core.script_objects import attribute_of
@@ -32,6 +31,7 @@ from swarmproof.load.tracking.call_log import current_log
 from swarmproof.load.tracking.exception_state import exception_state
 from swarmproof.load.tracking.lineage import lineage
 from swarmproof.load.tracking.recorder import recorder
+from swarmproof.records.examples.described_failure import DescribedFailure
 from swarmproof.records.examples.exchange import REPLY_CHARS, safe_text
 from swarmproof.records.examples.steps import DENIED, Began, Request, Step, write_entry
 from swarmproof.records.measurements.roles import CONNECT
@@ -326,13 +326,14 @@ class Journal:
         diverted_to = self._diversion(str(request_type), event.get("url"), response) if is_http else ""
         key = (str(request_type), str(name), raw.status, raw.error, place, diverted_to)
         capture = Capture(raw, traffic, took_ms, place, is_http, key, is_push=is_push, diverted_to=diverted_to)
-        capture.was_sent = name == CONNECT or not isinstance(exception, ConnectFailed)
-        capture.has_failed_setup = isinstance(exception, SetupFailed)
-        cause = exception.cause if capture.has_failed_setup else exception
-        capture.raised = cause.error if isinstance(cause, UserCodeRaised) else None
-        capture.is_consequence = capture.has_failed_setup and any(
-            str(cause) == earlier.raw.error for earlier in step.captures
-        )
+        if isinstance(exception, DescribedFailure):
+            cause = exception.setup_failure or exception
+            capture.was_sent = name == CONNECT or not exception.lacks_connection
+            capture.has_failed_setup = cause is not exception
+            capture.raised = cause.script_error
+            capture.is_consequence = capture.has_failed_setup and any(
+                str(cause) == earlier.raw.error for earlier in step.captures
+            )
         capture.is_login = step.is_logging_in
         capture.refs = tuple(block.ref for block in getattr(current_log(), "blocks", ()))
         self._add(step, capture)

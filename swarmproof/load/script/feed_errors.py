@@ -1,4 +1,4 @@
-"""The exceptions of a feed."""
+"""The exceptions that a feed raises into the script."""
 
 from locust.exception import StopUser
 

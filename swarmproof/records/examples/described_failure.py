@@ -13,6 +13,12 @@ class DescribedFailure(Exception):
     request_id: Any = None
     #: The HTTP request of a handshake that was refused.
     sent_head = ""
+    #: Internal: whether there was no connection to send the request on.
+    lacks_connection = False
+    #: Internal: the failure of a request that was to prepare the connection.
+    setup_failure: DescribedFailure | None = None
+    #: Internal: the exception of the script's own code.
+    script_error: BaseException | None = None
 
     def as_in_text(self, value: str) -> str:
         """Return how `text` would show this part of a server's message."""

@@ -2,7 +2,7 @@
 
     the load ends -> heal, while the users stop -> wait for the clusters -> read ledgers and invariants -> read stores
 
-The Locust process that ran the load does the reading (`swarmproof.load.process.final_reading`). If it is gone, a new
+The Locust process that ran the load does the reading (`swarmproof.load.final_reading`). If it is gone, a new
 process reads the stores. Ledgers and invariants then stay unread, because they need the state of the script.
 """
 

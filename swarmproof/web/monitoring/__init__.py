@@ -1,1 +1,1 @@
-"""The Prometheus metrics, which need no web UI, and what they share with the pages."""
+"""The Prometheus metrics, which need no web UI, and the pacing of work that they share with the pages."""

@@ -50,6 +50,7 @@ from swarmproof.records.run_directory import (
     VERDICT_JSON,
     RunDirectory,
 )
+from swarmproof.records.run_files import RunFiles
 from swarmproof.records.scrapers import WAIT_S, Handover, Scrapers
 from swarmproof.report.metric_families import (
     LOCUST_FAILED,
@@ -64,7 +65,6 @@ from swarmproof.report.published.error_kinds import error_kind
 from swarmproof.report.stored_verdict import StoredVerdict
 from swarmproof.targets.runtime.ending import handling
 from swarmproof.web.monitoring.page_work import in_slices
-from swarmproof.web.monitoring.run_files import RunFiles
 
 logger = logging.getLogger("swarmproof.fleet")
 

@@ -14,10 +14,10 @@ import gevent
 
 from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
+from swarmproof.load.final_reading.phase import READERS, FinalReader, FinalReadPhase
 from swarmproof.load.fleet.distributed.worker_files import WORKER_FILES
 from swarmproof.load.locust_adapter.frames import is_rerun
 from swarmproof.load.process import always_record  # noqa: F401  (attaches itself, so plain `locust` records and judges)
-from swarmproof.load.process.final_reading.phase import READERS, FinalReader, FinalReadPhase
 from swarmproof.load.rehearsal.hooks import Rehearsal, note_exception
 from swarmproof.load.script.background_errors import background_errors
 from swarmproof.records.durations import parse_duration_s

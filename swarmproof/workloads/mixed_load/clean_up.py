@@ -20,7 +20,7 @@ from locust.runners import WorkerRunner
 
 from swarmproof.core.redaction import redact
 from swarmproof.judge.verdict import plural
-from swarmproof.load.process.final_reading.phase import READERS, FinalReadPhase
+from swarmproof.load.final_reading.phase import READERS, FinalReadPhase
 from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.plain_text import printable

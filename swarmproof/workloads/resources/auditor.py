@@ -19,7 +19,7 @@ from swarmproof.client.connections.trust import Trust
 from swarmproof.core.json_members import leaves
 from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
-from swarmproof.load.process.final_reading.phase import FinalReadPhase
+from swarmproof.load.final_reading.phase import FinalReadPhase
 from swarmproof.load.rehearsal.hooks import Rehearsal, note_response
 from swarmproof.records.histories import ledgers
 from swarmproof.records.histories import resource_notes as notes

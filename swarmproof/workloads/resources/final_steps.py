@@ -10,7 +10,7 @@ from gevent.lock import RLock
 
 from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
-from swarmproof.load.process.final_reading.phase import READERS, FinalReader, FinalReadPhase
+from swarmproof.load.final_reading.phase import READERS, FinalReader, FinalReadPhase
 from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.histories.events import EventLog

@@ -65,8 +65,8 @@ def test_an_option_reaches_locust_through_neither_its_command_line_nor_a_file(tm
 @pytest.mark.further
 def test_the_extension_has_no_import_cycle() -> None:
     graph = grimp.build_graph("swarmproof", cache_dir=None)
-    floors = "extension web monitoring final_reading setups fleet control measuring observing startup"
-    modules = {one for floor in floors.split() for one in graph.find_descendants(f"swarmproof.load.{floor}")}
+    packages = "web load.process load.final_reading load.setups load.fleet load.control load.script load.startup"
+    modules = {one for package in packages.split() for one in graph.find_descendants(f"swarmproof.{package}")}
     assert [one for one in modules if modules & _both_ways(graph, one)] == []
 
 

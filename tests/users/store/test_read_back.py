@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 from locust.env import Environment
 
+from swarmproof.load.final_reading.stores import read_back
 from swarmproof.load.options.plan_context import PlanContext
-from swarmproof.load.process.final_reading.stores import read_back
 from swarmproof.load.process.preparation.locustfile import apply_plan
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.histories.events import read_events

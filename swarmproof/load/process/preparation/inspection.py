@@ -63,8 +63,8 @@ def _inspect(question: Question) -> dict[str, Any]:
     from locust import argument_parser, log
     from locust import main as locust_main
 
+    from swarmproof.load.final_reading import declared_reads
     from swarmproof.load.options.profiles import inspected_class
-    from swarmproof.load.process.final_reading import declared_reads
     from swarmproof.load.process.preparation.unused_loads import why_load_is_unused
     from swarmproof.load.startup.selector_check import selectable_in
     from swarmproof.load.startup.used_files import FEED_FILES, UsedFiles

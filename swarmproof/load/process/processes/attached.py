@@ -1,4 +1,4 @@
-"""The extension of a Locust environment. Lower floors use `COMMANDER` of `control.environment_state`."""
+"""The extension of a Locust environment. Other packages use `COMMANDER` of `control.environment_state`."""
 
 from typing import TYPE_CHECKING, Final
 

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Any
 
 import gevent
 
+from swarmproof.load.final_reading import FinalReadPhase, begin_final_reads
 from swarmproof.load.options.own import is_planned
-from swarmproof.load.process.final_reading import FinalReadPhase, begin_final_reads
 from swarmproof.load.process.output.invocation import store_invocation
 from swarmproof.load.process.verdicts.locust_exit import fail_on_wrong_replies
 from swarmproof.load.process.verdicts.verdict import Verdicts

@@ -18,13 +18,13 @@ from locust.env import Environment
 from locust.runners import MasterRunner
 
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_UNKNOWN
+from swarmproof.load.final_reading.phase import READERS, FinalReader
 from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.environment.state import EnvironmentState
 from swarmproof.load.locust_adapter.membership.start_gate import gate_starts, skip_test
 from swarmproof.load.locust_adapter.run_time import RunTimer
 from swarmproof.load.locust_adapter.runners import note_unhandled_exception
 from swarmproof.load.options.own import is_planned, own_option
-from swarmproof.load.process.final_reading.phase import READERS, FinalReader
 from swarmproof.load.process.output.queue_counts import queue_counts
 from swarmproof.load.script.listener_errors import listener_errors
 from swarmproof.load.script.script_exceptions import place_of

@@ -14,9 +14,9 @@ A plain load test stays unrecorded, so that replacing Locust's `FastHttpUser` wi
 
 from typing import TYPE_CHECKING, Final
 
+from swarmproof.load.final_reading import declared_reads
 from swarmproof.load.options.own import own_option
 from swarmproof.load.options.profiles import profile_of
-from swarmproof.load.process.final_reading import declared_reads
 from swarmproof.load.setups.registry import SETUPS
 from swarmproof.records.derived.spikes import plans_spike
 from swarmproof.records.measurements.latency import LatencyStore

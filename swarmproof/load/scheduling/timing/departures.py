@@ -15,15 +15,19 @@ the processor's caches hold, so this saves about a sixth of its CPU time.
 
 from collections import deque
 from time import monotonic_ns
-from typing import Any, Final
+from typing import Any, Final, Protocol
 from weakref import WeakKeyDictionary
 
 from gevent import get_hub, getcurrent
 
-from swarmproof.client.connections.call import Call
-
 # Tasks that go on together: what they touch has to fit into the processor's cache, between reading and sending.
 MOST_TOGETHER: Final = 32
+
+
+class TimedCall(Protocol):
+    """A request that is told when it leaves."""
+
+    call_ns: int
 
 
 class Departures:
@@ -34,7 +38,7 @@ class Departures:
         #: Greenlets whose replies are here. Each is switched to once.
         self.woken: deque[Any] = deque()
         #: Requests: (connection, bytes, call).
-        self.waiting: list[tuple[Any, bytes, Call]] = []
+        self.waiting: list[tuple[Any, bytes, TimedCall]] = []
         #: Connections that keep their requests in order themselves, and send them in `flush`.
         self.unflushed: list[Any] = []
         self.is_due = False
@@ -46,7 +50,7 @@ class Departures:
         self.is_due = True
         self._run_callback(self.go_on)
 
-    def withdraw(self, call: Call) -> None:
+    def withdraw(self, call: TimedCall) -> None:
         """Forget a request that has ended before leaving, which could otherwise leave on the next connection."""
         self.waiting[:] = [entry for entry in self.waiting if entry[2] is not call]
 

@@ -13,8 +13,8 @@ from swarmproof.core.listing import name_some
 from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
+from swarmproof.load.final_reading.phase import FinalReadPhase
 from swarmproof.load.options.profiles import load_options
-from swarmproof.load.process.final_reading.phase import FinalReadPhase
 from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.load.script.observers import observing
 from swarmproof.records.histories.entry_values import Values, digest_of, fields_of
@@ -26,7 +26,7 @@ from swarmproof.records.loads.fault_delays import latest_first_fault_s
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import RUN_JSON, RunDirectoryError
-from swarmproof.web.monitoring.run_files import RunFiles
+from swarmproof.records.run_files import RunFiles
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, LedgerHistory
 from swarmproof.workloads.ledger.readers.delays import DelayMeter
 from swarmproof.workloads.ledger.readers.listener import Listener

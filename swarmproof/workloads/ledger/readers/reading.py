@@ -10,7 +10,7 @@ import gevent
 
 from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
-from swarmproof.load.process.final_reading.phase import READERS, FinalReader, FinalReadPhase
+from swarmproof.load.final_reading.phase import READERS, FinalReader, FinalReadPhase
 from swarmproof.load.rehearsal.hooks import Rehearsal, note_exception
 from swarmproof.load.script.observers import bypass_faults
 from swarmproof.records.histories.events import EventLog

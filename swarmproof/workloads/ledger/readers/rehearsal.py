@@ -6,7 +6,7 @@ import gevent
 
 from swarmproof.core.features import FEATURES
 from swarmproof.judge.verdict import plural
-from swarmproof.load.process.final_reading.phase import FinalReadPhase
+from swarmproof.load.final_reading.phase import FinalReadPhase
 from swarmproof.load.rehearsal.hooks import note_response, noting_login
 from swarmproof.records.histories.ledgers import CHANGE, DELETE
 from swarmproof.workloads.ledger.checking.acknowledgements import why_unacknowledged

@@ -5,7 +5,6 @@ from collections.abc import Callable
 from typing import Any, cast
 
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
-from swarmproof.report.json_values import mapping
 
 
 class RunFiles:
@@ -28,6 +27,7 @@ class RunFiles:
     def json(self, run: RunDirectory, name: str) -> dict[str, Any]:
         """Return the object in the JSON file `name`, or {} if the file is missing or incomplete."""
         try:
-            return mapping(self.read(run, name, lambda run: run.read_json(name)))
+            value = self.read(run, name, lambda run: run.read_json(name))
         except RunDirectoryError, OSError:
             return {}
+        return value if isinstance(value, dict) else {}

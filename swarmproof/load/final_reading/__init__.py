@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from swarmproof.load.process.final_reading.phase import READERS, FinalReader, FinalReadPhase
-from swarmproof.load.process.final_reading.stores import StoreReader
+from swarmproof.load.final_reading.phase import READERS, FinalReader, FinalReadPhase
+from swarmproof.load.final_reading.stores import StoreReader
 from swarmproof.records.run_directory import RunDirectory
 
 if TYPE_CHECKING:

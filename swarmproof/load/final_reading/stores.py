@@ -12,10 +12,10 @@ from locust import events
 from locust.env import Environment
 from locust.runners import MasterRunner
 
+from swarmproof.load.final_reading.phase import FinalReader
 from swarmproof.load.locust_adapter.environment.parts import available_classes
 from swarmproof.load.locust_adapter.listeners import listeners_of
 from swarmproof.load.options.own import is_planned, own_option
-from swarmproof.load.process.final_reading.phase import FinalReader
 from swarmproof.load.setups.registry import SETUPS
 from swarmproof.load.startup.jobs import ReadJob
 from swarmproof.load.tracking.recorder import recorder
