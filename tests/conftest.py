@@ -32,8 +32,11 @@ from swarmproof.core.redaction.known import forget
 from swarmproof.load.tracking.call_log import LISTENERS
 from tests.support import components, cpu_times, jobs, performance, resume
 from tests.support.covering import recorder
+from tests.support.processes import ROOT
 
-pytest.register_assert_rewrite("tests.support.truth.expected")  # so that failed comparisons show their values
+# So that failed comparisons in shared modules show their values too. tests.support is imported already.
+_PACKAGES = {file.parent.name for file in ROOT.glob("tests/*/__init__.py")} - {"support"}
+pytest.register_assert_rewrite("tests.support.truth.expected", *(f"tests.{name}" for name in _PACKAGES))
 
 settings.register_profile("repeatable", deadline=None, derandomize=True, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("repeatable")

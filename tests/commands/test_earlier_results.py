@@ -14,7 +14,7 @@ from swarmproof.report import outcome
 from swarmproof.report.conclusion import conclude
 from swarmproof.report.text.printer import Printer
 from swarmproof.supervisor.api.errors import RunError
-from tests.report.test_stored_result import run_with_stale_read
+from tests.report.cases.stale_read import run_with_stale_read
 from tests.stored.figures import execute
 
 RESULT = ("verdict.json", "counterexample.json", "junit.xml", "report.html")

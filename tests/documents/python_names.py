@@ -12,7 +12,7 @@ from functools import cached_property
 
 from scripts.site.entries import OUTLINES, all_entries
 from tests.documents.commands import DOCUMENTS
-from tests.documents.test_docstrings import public_objects
+from tests.documents.public_api import public_objects
 from tests.support.processes import ROOT
 
 _DOTTED = re.compile(r"(?<![\w./-])swarmproof(?:\.[A-Za-z_]\w*)+(?![\w/-])")

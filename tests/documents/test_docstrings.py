@@ -2,7 +2,6 @@
 
 import functools
 import inspect
-import pkgutil
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -10,43 +9,9 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
-from locust import User
 
-import swarmproof
+from tests.documents.public_api import public_objects
 from tests.support.processes import ROOT
-
-#: Beyond `swarmproof.__all__`: what the manual imports, and what its classes hand to a script.
-ALSO_PUBLIC = (
-    "judge:judge",
-    "judge:judge_file",
-    "locustfiles.envelope:Echo",
-    "core.redaction:remember_secret",
-    "servers.connection:Connection",
-    "servers.connection_group:ConnectionGroup",
-    "servers.connection_group:Limits",
-    "servers.serving:Acceptor",
-    "servers.serving:listen",
-    "servers.serving:run",
-    "servers.serving:serve_until_stopped",
-    "users.framed:FrameCodec",
-    "users.http.response:Request",
-    "users.http.response:Response",
-    "users.http.response:StreamedContextManager",
-    "users.store.asking:Answer",
-    "users.websocket.library:RecordedWebSocket",
-    "users.websocket.library:WebSocketClient",
-    "workloads.ledger.recording.write:Ref",
-)
-
-
-def public_objects() -> Iterator[Any]:
-    for name in swarmproof.__all__:
-        exported = getattr(swarmproof, name)
-        yield exported
-        if inspect.isclass(exported) and issubclass(exported, User) and "client" in exported.__annotations__:
-            yield exported.__annotations__["client"]
-    for name in ALSO_PUBLIC:
-        yield pkgutil.resolve_name(f"swarmproof.{name}")
 
 
 def _is_method(member: Any, owner: type) -> bool:

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from swarmproof.records.run_directory import RUN_JSON
-from tests.end_to_end.test_own_store import latest, run
+from tests.end_to_end.small_user import latest, run
 from tests.users.store.small_store import Node, serving
 
 LOCUSTFILE = """

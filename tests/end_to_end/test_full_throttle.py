@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.end_to_end.test_fast_requests import ledgers_of, run_locust, shop  # noqa: F401
+from tests.end_to_end.counting_shop import ledgers_of, run_locust, shop  # noqa: F401
 
 SCRIPT = """
 import gevent

@@ -12,7 +12,7 @@ import pytest
 
 from swarmproof.records.scrapers import WAIT_S, Scrapers
 from swarmproof.targets.runtime.sockets.ports import free_ports
-from tests.end_to_end.test_prometheus import prometheus, query
+from tests.supervisor.prometheus.programs import prometheus, query
 from tests.support.processes import wait_until
 from tests.support.real_runs import RealRun
 

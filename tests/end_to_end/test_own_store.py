@@ -6,25 +6,13 @@ from pathlib import Path
 import pytest
 
 from swarmproof.records.histories.operations import read_operations
-from swarmproof.records.run_directory import RUN_JSON, RunDirectory
+from swarmproof.records.run_directory import RUN_JSON
+from tests.end_to_end.small_user import SMALL_USER, latest, run
 from tests.support.leftovers import swarmproof
 from tests.support.processes import ROOT
 from tests.users.store.small_store import Node, serving
 
-SMALL_USER = str(ROOT / "tests" / "users" / "store" / "small_user.py")
 SMALL_TRANSACTIONS = str(ROOT / "tests" / "users" / "store" / "small_transactions.py")
-
-
-def run(host: str, folder: Path, *options: str, locustfile: str = SMALL_USER) -> tuple[int, str]:
-    """The exit code and what was printed."""
-    done = swarmproof(
-        "run", locustfile, "-u", "4", "-t", "3s", "--rate", "300", "--host", host, *options, directory=folder
-    )
-    return done.returncode, done.stdout + done.stderr
-
-
-def latest(folder: Path) -> RunDirectory:
-    return RunDirectory.open(folder / "runs" / "latest")
 
 
 class Mirror(Node):

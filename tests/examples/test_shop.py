@@ -5,11 +5,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.examples.shop_runs import PAIRS, PLANS, SHOP, check_counts, check_outcome, run_shop
 from tests.support.components import require, require_postgres
-
-pytest.register_assert_rewrite("tests.examples.shop_runs")
-
-from tests.examples.shop_runs import PAIRS, PLANS, SHOP, check_counts, check_outcome, run_shop  # noqa: E402
 
 
 @pytest.mark.parametrize("folder", ["plans", "plans/compose"])

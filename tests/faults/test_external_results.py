@@ -18,7 +18,7 @@ from swarmproof.supervisor.plan.schema import parse_plan
 from swarmproof.targets.network.proxy.answers import Answers
 from swarmproof.targets.network.proxy.http_session import HttpSession
 from tests.support.certificates import make_certificates
-from tests.targets.network.proxy.test_http_session import GET, OK, rule, session
+from tests.targets.network.proxy.http_sessions import GET, OK, rule, session
 
 TOKEN = "x9Kq2LmN8pRs4TuV6wYz1AbC"
 PATH = f"/services/plainword/{TOKEN}?team=blue&dry=1"

@@ -11,7 +11,7 @@ from tests.field.calls import Call, http_call
 from tests.field.capture import Exchange
 from tests.field.comparison import KILLED, LOSS, Truth, compare
 from tests.field.truth import Objects
-from tests.project.test_layout import SOURCE
+from tests.project.source_folders import SOURCE
 from tests.support.processes import ROOT
 
 

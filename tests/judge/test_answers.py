@@ -35,8 +35,8 @@ from swarmproof.records.run.leadership import Leader
 from swarmproof.records.run.observations import Observation, append_observation
 from swarmproof.records.run.service_kinds import EXIT
 from swarmproof.records.workloads import installed
-from tests.judge.checks.test_evidence import a_run, answered
-from tests.workloads.test_ledger_checker import Shop
+from tests.judge.checks.cases.evidence import a_run, answered
+from tests.workloads.shop_history import Shop
 
 SOURCE = Path(swarmproof.__file__).parent
 FINDINGS = st.builds(

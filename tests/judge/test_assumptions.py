@@ -13,9 +13,9 @@ from swarmproof.records.measurements.latency import FAILED
 from swarmproof.records.run.faults import append_fault
 from swarmproof.records.run.observations import Observation, append_observation
 from swarmproof.records.run.service_kinds import EXIT
-from tests.judge.checks.test_evidence import NOW, a_run, answered
+from tests.judge.checks.cases.evidence import NOW, a_run, answered
 from tests.judge.synthetic import S, fault
-from tests.workloads.test_ledger_checker import Shop
+from tests.workloads.shop_history import Shop
 
 PAGE = (Path(__file__).parents[2] / "docs/reference/assumptions.md").read_text()
 MARKS = dict(re.findall(r"^\| ([\w ]+) \|.*\| (verified|declared|printed) \|$", PAGE, re.MULTILINE))

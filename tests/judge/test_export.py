@@ -11,9 +11,9 @@ from swarmproof.records.histories.jsonl import read_jsonl
 from swarmproof.records.histories.operations import OperationLog
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.report.outcome import export
+from tests.judge.damage.clocks import MS, START_NS, two_machines
+from tests.judge.damage.dead_worker import run_with_a_gap
 from tests.judge.synthetic import simulate, write_run
-from tests.judge.test_clocks import MS, START_NS, two_machines
-from tests.judge.test_gaps import run_with_a_gap
 
 
 def both(run: RunDirectory) -> tuple[str, str]:

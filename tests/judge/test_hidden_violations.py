@@ -13,7 +13,7 @@ from swarmproof.judge.history import read_history
 from swarmproof.records.histories.operations import Operation
 from swarmproof.records.run.faults import FaultRecord
 from tests.judge.build import append, delete, get, put
-from tests.judge.models.test_models import Line, judged, op
+from tests.judge.models.histories import Line, judged, op
 
 
 @pytest.mark.parametrize(

@@ -27,8 +27,8 @@ from swarmproof.report.contents import Contents, read_contents
 from swarmproof.report.summary import summary_of
 from swarmproof.report.topics.commands import try_arguments
 from swarmproof.targets.stores.advice import NOT_SYNCED
-from tests.judge.outages.test_reconnects import CALL, Session
-from tests.workloads.test_ledger_checker import Shop
+from tests.judge.outages.cases.sessions import CALL, Session
+from tests.workloads.shop_history import Shop
 
 HOST = "http://127.0.0.1:8000"
 

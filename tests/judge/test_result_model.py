@@ -24,7 +24,7 @@ from swarmproof.plugins import Losses
 from swarmproof.records.run.observations import Observation, append_observation
 from swarmproof.workloads.queue.checker import QueueChecker
 from swarmproof.workloads.sets.checker import SetsChecker
-from tests.judge.checks.test_evidence import a_run, answered
+from tests.judge.checks.cases.evidence import a_run, answered
 from tests.support.truth import store
 from tests.support.truth.entries import WORKLOADS
 from tests.support.truth.simulation import TICK_NS, Simulation, write_run

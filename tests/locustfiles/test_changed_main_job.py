@@ -5,12 +5,12 @@ import re
 import shutil
 import socketserver
 import struct
-import threading
 from contextlib import contextmanager, suppress
 
 import pytest
 
 from swarmproof.records.run.faults import read_faults
+from tests.locustfiles.changed_checkout import serving
 from tests.support.leftovers import swarmproof
 from tests.support.processes import ROOT
 from tests.support.real_runs import RealRun, real_run
@@ -93,15 +93,6 @@ def f00d_device(drops_every):
 
     with serving(Handler) as address:
         yield address, drops
-
-
-@contextmanager
-def serving(handler):
-    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), handler) as server:
-        server.daemon_threads = True
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        yield f"tcp://127.0.0.1:{server.server_address[1]}"
-        server.shutdown()
 
 
 @pytest.mark.extended

@@ -19,13 +19,13 @@ from swarmproof.load.fleet.distributed.loopback_targets import loopback_ports
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory
+from tests.locustfiles.main_job_runs import WITHIN_S, assert_valid, wait_for_load
 from tests.support.processes import ROOT, ServerProcess, wait_until
 from tests.support.real_runs import RealRun, real_run
 
 Locust = Callable[..., RealRun]
 #: Enough for writes just before the kill. Without a rate, the job takes most of a core.
 RATE = 200
-WITHIN_S = 120
 
 
 @pytest.fixture
@@ -42,25 +42,6 @@ def locust(run: RunDirectory) -> Iterator[Locust]:
             return live
 
         yield start
-
-
-def assert_valid(run: RunDirectory, *, kills: int, exit_code: int | None = None) -> None:
-    """A starved machine may leave a kill without writes before it; nothing else."""
-    verdict = run.read_json(VERDICT_JSON)
-    checks = {check["name"]: check["verdict"] for check in verdict["checks"]}
-    assert {checks[name] for name in ("protocol", "durability", "linearizability")} == {"valid"}, verdict["summary"]
-    assert not kills or checks["liveness"] == "valid", verdict["summary"]
-    is_starved = "too little load" in verdict["summary"]
-    assert verdict["verdict"] == "valid" or is_starved, verdict["summary"]
-    assert verdict["harness_problems"] == []
-    assert exit_code in (None, verdict["exit_code"])
-    assert sum(fault.took_effect for fault in read_faults(run)) == kills
-    (reads,) = run.read_json(RUN_JSON)["final_reads"].values()
-    assert list(reads["nodes"].values()) == [reads["keys"]] * 3
-
-
-def wait_for_load(run: RunDirectory) -> None:
-    wait_until(lambda: any(line["count"] > 300 for line in ProgressReader(run).read_new()), "load", WITHIN_S)
 
 
 def assert_ended(processes: list[psutil.Process]) -> None:

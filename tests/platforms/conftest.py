@@ -4,9 +4,7 @@ from pathlib import Path
 
 import pytest
 
-pytest.register_assert_rewrite("tests.platforms.project")
-
-from tests.platforms.project import IS_WINDOWS, Project  # noqa: E402
+from tests.platforms.project import IS_WINDOWS, Project
 
 
 @pytest.fixture

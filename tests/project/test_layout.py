@@ -1,13 +1,14 @@
 """Folders stay small, packages say what they are for, and tests/ mirrors them."""
 
 import ast
+import re
 from collections import Counter
 
+from tests.project.source_folders import SOURCE
 from tests.support.processes import ROOT
 
 #: Without `__init__.py`. A longer list no longer fits on one screen; split it into folders named by concept.
 MAX_MODULES = 25
-SOURCE = ("swarmproof", "users", "servers", "locustfiles")
 #: Folders of tests/ whose subject is not one package.
 ACROSS_PACKAGES = {
     "platforms",
@@ -21,6 +22,9 @@ ACROSS_PACKAGES = {
     "stored",
     "support",
 }
+IMPORT_OF_A_TEST = re.compile(
+    r"^ *(?:lazy )?(?:(?:from|import) tests[\w.]*\.test_|from tests[\w.]* import (?:\([^)]*|.*)\btest_)", re.MULTILINE
+)
 
 
 def test_no_folder_has_too_many_modules() -> None:
@@ -39,3 +43,9 @@ def test_the_tests_mirror_the_packages() -> None:
     packages -= {"fleet", "stores"}  # they only forward
     assert {file.parent.name for file in ROOT.glob("tests/*/*.py")} - ACROSS_PACKAGES == packages
     assert {file.name for file in ROOT.glob("tests/*.py")} == {"__init__.py", "conftest.py"}
+
+
+def test_no_module_imports_a_test_module() -> None:
+    """What several files need is in a module that is named after its subject."""
+    files = (file for top in ("tests", "benchmarks", "scripts") for file in (ROOT / top).rglob("*.py"))
+    assert [file for file in files if IMPORT_OF_A_TEST.search(file.read_text())] == []

@@ -3,8 +3,6 @@ import pytest
 from swarmproof.records.run_directory import RunDirectory
 from tests.report import made
 
-pytest.register_assert_rewrite("tests.report.snapshot")
-
 
 @pytest.fixture(scope="session")
 def valid(tmp_path_factory: pytest.TempPathFactory) -> RunDirectory:

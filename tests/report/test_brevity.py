@@ -27,7 +27,7 @@ from swarmproof.report.topics.clients import clients_text
 from swarmproof.report.topics.recovery import elections_text, recovery_text
 from swarmproof.report.topics.table import MAX_ROWS
 from swarmproof.supervisor.reads.read_back import print_preflight
-from tests.report.test_summary import MS, S, killed, passed, printed
+from tests.report.cases.summaries import MS, S, killed, passed, printed
 from tests.support.console import answers_in
 
 pytestmark = pytest.mark.usefixtures("without_details")

@@ -2,14 +2,13 @@
 
 import itertools
 import json
-import random
 from html.parser import HTMLParser
 from pathlib import Path
 
 import pytest
 
 from swarmproof.records.measurements.histogram import Histogram
-from swarmproof.records.measurements.latency import LatencyLog, LatencyRecorder, LatencyStore
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.comparison.comparing import HONESTY, compare
 from swarmproof.report.comparison.several_html import comparison_page, trend_page
@@ -17,29 +16,7 @@ from swarmproof.report.comparison.several_text import comparison_lines, trend_li
 from swarmproof.report.comparison.trend_of_runs import trend_of
 from swarmproof.report.comparison.variation import HIGHER, LOWER, TOO_FEW, WITHIN, difference, rank_z, stretches
 from swarmproof.report.contents import read_contents
-
-S = 10**9
-
-
-def loaded_run(
-    root: Path, seed: int, *, mean_ms: float = 2.0, seconds: int = 30, per_s: int = 150, name: str = "demo"
-) -> RunDirectory:
-    """A run of one operation whose times are exponential around `mean_ms`."""
-    rng = random.Random(seed)
-    run = RunDirectory.create(root, name)
-    recorder = LatencyRecorder()
-    for second in range(seconds):
-        for place in range(per_s):
-            end_ns = (1000 + second) * S + place * S // per_s
-            took_ns = int(rng.expovariate(1 / mean_ms) * 1_000_000) + 200_000
-            recorder.record("envelope echo", end_ns - took_ns, end_ns - took_ns, end_ns)
-    log = LatencyLog(run.latency_dir / "a.msgpack", "a")
-    log.append(recorder.take())
-    log.close()
-    facts = {"name": name, "seed": seed, "start_ns": 1000 * S, "end_ns": 2000 * S, "start_time": 1.7e9 + seed}
-    run.write_json("run.json", facts | {"plan": {"load": {"users": 20}, "seed": seed}, "versions": {"python": "3.12"}})
-    run.write_json("verdict.json", {"verdict": "valid", "summary": "all is well", "checks": []})
-    return run
+from tests.report.comparison.loaded_runs import S, loaded_run
 
 
 def says(a: RunDirectory, b: RunDirectory, figure: str) -> str:

@@ -11,8 +11,7 @@ from swarmproof.records.measurements.latency import OK, LatencyRecorder, Latency
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.comparison.gate import FAILED, KEPT, UNKNOWN, GateError, exit_code, judge_changes, read_change
 from swarmproof.report.contents import Contents
-
-S = 10**9
+from tests.report.comparison.timed_runs import S, with_times
 
 
 def served(seed: int, *, slower: float = 1.0, fails: float = 0.01, seconds: int = 30, per_s: int = 100) -> Contents:
@@ -50,18 +49,6 @@ def test_two_runs_of_the_same_server_never_fail(same: list[Contents]) -> None:
     exceeded = [one for one in found if read_change(one.limit).exceeded(one.base, one.run)]
     assert {one.outcome for one in found if one not in exceeded} == {KEPT}
     assert {one.outcome for one in exceeded} == {KEPT, UNKNOWN}
-
-
-def with_times(times_ms):
-    """Two seconds at 20 requests a second for each response time."""
-    recorder = LatencyRecorder()
-    for number in range(40 * len(times_ms)):
-        end_ns = 1000 * S + number * S // 20
-        begun_ns = end_ns - times_ms[number // 40] * 10**6
-        recorder.record("GET /", begun_ns, begun_ns, end_ns, OK)
-    store = LatencyStore()
-    store.add(recorder.take())
-    return Contents(RunDirectory(Path("run")), latency=store)
 
 
 @pytest.mark.parametrize(

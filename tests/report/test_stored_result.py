@@ -10,21 +10,14 @@ from swarmproof.judge import INVALID, UNKNOWN, VALID, Verdict, judge
 from swarmproof.judge.judging import write_verdict
 from swarmproof.judge.order.linearizability import Limits
 from swarmproof.judge.verdict import Check
-from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.comparison.comparing import compare
 from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
 from swarmproof.report.outcome import check_path, write_reports
 from swarmproof.report.text.printer import Printer
 from swarmproof.supervisor.api.from_records import result
-from tests.judge.synthetic import S, simulate, write_run
-
-
-def run_with_stale_read(folder: Path, claim: str) -> RunDirectory:
-    history = simulate(3, seconds=2.0, kills_s=())
-    late = next(op for op in history if op.op == "get" and op.call_ns > S and op.key.startswith("list") and op.out)
-    late.out = late.version = None
-    return write_run(folder, history, facts={"claims": claim})
+from tests.judge.synthetic import write_run
+from tests.report.cases.stale_read import run_with_stale_read
 
 
 def test_another_claim_replaces_the_verdict_but_no_report(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

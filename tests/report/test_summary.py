@@ -1,7 +1,6 @@
 """The default end of a run: its remarks, and the lines with the answers."""
 
 import re
-from collections.abc import Callable
 from xml.etree import ElementTree
 
 import pytest
@@ -13,9 +12,8 @@ from swarmproof.judge.finding import Finding
 from swarmproof.judge.judging import verdict_of
 from swarmproof.judge.kinds import DROPPED_CONNECTION, FAILED_REQUESTS
 from swarmproof.judge.questions import NOTED
-from swarmproof.judge.verdict import Check, Examined, Verdict
-from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
-from swarmproof.records.run.faults import FaultRecord
+from swarmproof.judge.verdict import Check, Verdict
+from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.advice.suggestions import suggestion
 from swarmproof.report.contents import Contents, read_contents
@@ -24,41 +22,15 @@ from swarmproof.report.markdown import run_markdown
 from swarmproof.report.outcome import check_path
 from swarmproof.report.summary import summary_of
 from swarmproof.report.text.closing import WIDTH, summary_lines
-from swarmproof.report.text.console import answer_lines, detail_lines, report_lines
+from swarmproof.report.text.console import answer_lines, detail_lines
 from swarmproof.report.text.printer import Printer
 from swarmproof.report.topics.clients import clients_text
 from swarmproof.supervisor.api.from_records import result
-from tests.judge.outages.test_reconnects import CALL, Session
+from tests.judge.outages.cases.sessions import CALL, Session
+from tests.report.cases.summaries import MS, S, killed, passed, printed
 from tests.support.console import LABELS, answers_in
 
 pytestmark = pytest.mark.usefixtures("without_details")
-
-S, MS = 10**9, 10**6
-
-
-def printed(contents: Contents) -> str:
-    return "\n".join(text for _, text in report_lines(contents))
-
-
-def passed(name: str, **evidence: object) -> Check:
-    return Check(name, "valid", "it passed", evidence, examined=Examined(1))
-
-
-def killed(
-    folder, *checks: Check, during: Callable[[int], tuple[int, int]] = lambda _: (MS, FAILED), **fields
-) -> Contents:
-    """200 requests of 64 ms in 20 s. `during` gives the time and outcome of the 40 that meet the kill."""
-    recorder, store = LatencyRecorder(), LatencyStore(None, 100 * S, 120 * S)
-    for at_ns in range(100 * S, 120 * S, 100 * MS):
-        took_ns, outcome = during(at_ns) if 110.5 * S <= at_ns < 114.5 * S else (64 * MS, OK)
-        recorder.record("GET /", at_ns, at_ns, at_ns + took_ns, outcome)
-    store.add(recorder.take())
-    times = {"requested_ns": 110_500 * MS, "effect_ns": 110_500 * MS, "healed_ns": 114_500 * MS}
-    fault = FaultRecord(1, "kill", "server", "server", took_effect=True, figures={"away_s": 2.0}, **times)
-    contents = Contents(RunDirectory(folder), faults=[fault], latency=store, **fields)
-    usual = [passed("protocol"), passed("generator"), passed("liveness", recovery={"after_s": 4.01})]
-    contents.use_verdict(Verdict([*usual, *checks]))
-    return contents
 
 
 @pytest.mark.parametrize(

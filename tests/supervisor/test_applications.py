@@ -3,7 +3,6 @@
 import json
 import signal
 import subprocess
-import sys
 from pathlib import Path
 from typing import Any
 from urllib.request import urlopen
@@ -11,17 +10,14 @@ from urllib.request import urlopen
 import psutil
 import pytest
 
-from swarmproof.records.run_directory import RunDirectory
 from swarmproof.supervisor.load_hosts import hosts_for_own
 from swarmproof.supervisor.plan.toml import dump_toml
-from swarmproof.supervisor.supervisor import Supervisor
-from swarmproof.systems.command.config import CommandTable
 from swarmproof.targets.runtime.errors import TargetError
+from tests.supervisor.application_runs import RUN, supervisor
 from tests.support.processes import wait_until
 
 SERVE = "python -m http.server -b {host} {port} -d {files}"
 READY = "http://{host}:{port}/"
-RUN = [sys.executable, "-m", "swarmproof", "run", "plan.toml", "--out", "runs"]
 SECRET = "s3cr3t-Zq81x7"
 LOCUSTFILE = """
 import os
@@ -37,11 +33,6 @@ class Visitor(HttpUser):
         if self.client.get(SECOND + "/page").text == "app2 " + TOKEN:
             open("seen", "w").close()
 """
-
-
-def supervisor(folder: Path, **targets: dict[str, Any]) -> Supervisor:
-    tables = [CommandTable(kind="command", name=name, **keys).relative_to(folder) for name, keys in targets.items()]
-    return Supervisor(RunDirectory.create(folder / "runs", "test"), tables, seed=1, say=lambda _: None)
 
 
 @pytest.mark.extended

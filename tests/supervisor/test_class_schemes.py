@@ -14,7 +14,7 @@ from swarmproof import FramedUser, JsonRpcUser, MsgpackRpcUser, StoreUser, WebSo
 from swarmproof.commands.new.plan import plan_text, url_for_classes
 from swarmproof.protocols.default_schemes import SCHEME_OF_CLASS, SCHEME_OF_SCENARIO
 from swarmproof.supervisor.launcher.scenarios import scenario_names
-from tests.load.process.preparation.test_class_hosts import pointed, user
+from tests.load.process.preparation.user_classes import pointed, user
 from tests.support.leftovers import swarmproof
 
 

@@ -18,17 +18,14 @@ from swarmproof.faults.scheduling.probe import PROBE_KEY
 from swarmproof.records.histories.operations import read_operations
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run.progress import ProgressReader
-from swarmproof.records.run_directory import RUN_JSON, RunDirectory
+from swarmproof.records.run_directory import RUN_JSON
 from swarmproof.supervisor.plan.built_in import plan_files
+from tests.supervisor.latest_runs import latest
 from tests.support.console import assert_exit
 from tests.support.leftovers import swarmproof
 from tests.support.real_runs import RealRun, Result, real_run
 
 FILES = ("run.json", "verdict.json", "report.html", "junit.xml", "latency.hlog", "requests.csv", "progress.jsonl")
-
-
-def latest(directory: Path) -> RunDirectory:
-    return RunDirectory.open(directory / "runs" / "latest")
 
 
 @pytest.fixture

@@ -8,9 +8,10 @@ import pytest
 
 from swarmproof.load.startup.plan_options import why_unrecognized
 from swarmproof.records.measurements.latency import LatencyStore
-from swarmproof.records.run_directory import JUNIT_XML, REPORT_HTML, RUN_JSON, RunDirectory
+from swarmproof.records.run_directory import JUNIT_XML, REPORT_HTML, RUN_JSON
 from swarmproof.supervisor.launcher.last_words import last_words
 from swarmproof.targets.runtime.sockets.ports import free_ports
+from tests.supervisor.latest_runs import last_run
 from tests.support.console import assert_exit
 from tests.support.leftovers import swarmproof
 from tests.support.processes import Process
@@ -137,10 +138,6 @@ def server(project: Path) -> Iterator[None]:
         yield
     finally:
         process.close()
-
-
-def last_run(project: Path) -> RunDirectory:
-    return RunDirectory.open(project / "runs" / "latest")
 
 
 @pytest.mark.extended

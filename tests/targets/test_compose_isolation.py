@@ -22,15 +22,7 @@ from swarmproof.systems.compose.files.mounts import archive
 from swarmproof.systems.compose.logs import copy_redacted
 from swarmproof.systems.compose.routing import routes_of
 from swarmproof.targets.references import Fields, expand
-
-
-def model(service, **sections):
-    web = {"image": "app", "networks": {"default": None}, **service}
-    return {"services": {"web": web}, "networks": {"default": {}}, **sections}
-
-
-def bind(source, **more):
-    return {"type": "bind", "source": str(source), "target": "/mnt", **more}
+from tests.targets.compose_models import bind, model
 
 
 @pytest.mark.parametrize(

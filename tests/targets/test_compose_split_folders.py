@@ -8,7 +8,7 @@ from swarmproof.records.histories.ledgers import LedgerLog
 from swarmproof.systems.compose.files.definition import Definition
 from swarmproof.systems.compose.files.isolation import split_folders
 from tests.judge.synthetic import write_run
-from tests.targets.test_compose_isolation import bind, model
+from tests.targets.compose_models import bind, model
 
 
 @pytest.mark.parametrize(("second", "is_split"), [("uploads/receipts", True), ("uploads", False), ("other", False)])

@@ -11,9 +11,9 @@ from swarmproof.records.measurements.violations import PAYLOAD
 from swarmproof.users.http import expect
 from tests.load.in_process import in_process
 from tests.users.line_scenario import LineUser
-from tests.users.test_framed import LineServer
-from tests.users.websocket_users import test_websocket_messages as messages
-from tests.users.websocket_users.test_websocket_messages import server  # noqa: F401
+from tests.users.line_server import LineServer
+from tests.users.websocket_users import ticker as messages
+from tests.users.websocket_users.ticker import server  # noqa: F401
 
 ANSWERS = pytest.mark.parametrize(
     ("answer", "is_correct"),

@@ -1,30 +1,14 @@
 """What an envelope server may say besides an echo: busy, at capacity, an error; and the one-way log."""
 
-import math
 from pathlib import Path
 
 import pytest
 
 from tests.locustfiles.runs import LocustRun, run_locust
 from tests.support.processes import ServerProcess
-from tests.users.dishonest.envelope_server import EnvelopeServer, pack, take_messages
+from tests.users.busy_server import BUSY, ERROR, BusyServer
+from tests.users.dishonest.envelope_server import EnvelopeServer, pack
 from tests.users.dishonest.tcp import Peer
-
-BUSY = "busy"
-ERROR = 2
-
-
-class BusyServer(EnvelopeServer):
-    """Answers `busy` often times in a row with ERROR "server busy"."""
-
-    most_in_a_row = math.inf
-
-    def on_data(self, peer: Peer) -> None:
-        for message in take_messages(peer.received):
-            refusals = peer.state.get("refusals", 0)
-            busy = refusals < self.most_in_a_row and self.misdeed() == BUSY
-            peer.state["refusals"] = refusals + 1 if busy else 0
-            self.send(peer, pack((1, ERROR, message[2], 0, b"server busy") if busy else message))
 
 
 class FullServer(EnvelopeServer):

@@ -12,23 +12,9 @@ from swarmproof.records.measurements import violations
 from swarmproof.users.framed import FramedUser
 from tests.load.in_process import in_process
 from tests.locustfiles.runs import run_locust
-from tests.users.dishonest.tcp import MisbehavingServer, Peer
+from tests.users.line_server import GARBAGE, LOWER, SCENARIO, TWICE, LineServer
 
-SCENARIO = str(Path(__file__).with_name("line_scenario.py"))
 QUOTA = 10
-
-LOWER, TWICE, GARBAGE = "answer in lower case", "answer twice", "answer with something else"
-
-
-class LineServer(MisbehavingServer):
-    def on_data(self, peer: Peer) -> None:
-        while b"\n" in peer.received:
-            line, _, rest = bytes(peer.received).partition(b"\n")
-            peer.received[:] = rest
-            number, text = line.split(b" ", 1)
-            kind = self.misdeed()
-            reply = b"%s %s\n" % (number, text if kind == LOWER else text.upper())
-            self.send(peer, b"what?\n" if kind == GARBAGE else reply * 2 if kind == TWICE else reply)
 
 
 def test_a_protocol_of_ones_own_runs_with_many_requests_in_flight(tmp_path: Path) -> None:

@@ -8,7 +8,7 @@ from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RUN_JSON
 from tests.locustfiles.runs import run_locust
 from tests.users.dishonest.tcp import Peer
-from tests.users.test_framed import SCENARIO, LineServer
+from tests.users.line_server import SCENARIO, LineServer
 
 ANSWERED = 200
 USERS = 8

@@ -13,7 +13,7 @@ from tests.support.browser import WITHIN_MS, chromium, keep
 from tests.support.components import require
 from tests.support.leftovers import Command
 from tests.support.processes import wait_until
-from tests.web.test_page import answers
+from tests.web.page_actions import answers
 
 PLAN = """
 load = {locustfile = "envelope", host = "{envelope.url}", users = 1, rate = "10/s"}

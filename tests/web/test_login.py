@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import expect
 
-from tests.load.process.test_extension import free_port, locust
+from tests.load.process.clockwork_runs import free_port, locust
 from tests.support.browser import chromium, keep, nameless, too_faint
 from tests.support.processes import wait_until
 

@@ -16,7 +16,7 @@ from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.support.browser import chromium, keep
 from tests.support.processes import Process, wait_until
 from tests.web.guarded_ui import guarded_ui
-from tests.web.test_page import answers, live
+from tests.web.page_actions import answers, live
 
 WITHIN_S = 180
 #: Its test starts once the file `go` exists. The default of its option counts the parsers, and every failure is new.

@@ -12,8 +12,8 @@ from swarmproof.supervisor.plan.toml import dump_toml
 from tests.support.browser import WITHIN_MS, chromium, keep
 from tests.support.leftovers import Command
 from tests.support.processes import wait_until
-from tests.targets.test_command_cluster import LOCUSTFILE, plan
-from tests.web.test_page import answers
+from tests.targets.lock_cluster import LOCUSTFILE, plan
+from tests.web.page_actions import answers
 
 
 @pytest.mark.extended

@@ -7,8 +7,6 @@ import json
 import re
 import signal
 import threading
-import urllib.error
-import urllib.request
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
@@ -21,6 +19,7 @@ from swarmproof.records.run_directory import RunDirectory
 from tests.support.browser import chromium, keep, nameless, too_faint
 from tests.support.leftovers import Command, await_nothing_left
 from tests.support.processes import wait_until
+from tests.web.page_actions import act, answers, live
 
 pytestmark = pytest.mark.extended
 
@@ -73,25 +72,6 @@ class Story:
     runs: list[str] = field(default_factory=list)
 
 
-def act(address: str, body: object, **headers: str) -> tuple[int, dict[str, str]]:
-    request = urllib.request.Request(
-        f"{address}/swarmproof/act",
-        json.dumps(body).encode(),
-        {"Content-Type": "application/json", "X-Swarmproof": "1", **headers},
-    )
-    try:
-        with urllib.request.urlopen(request, timeout=60) as reply:
-            return reply.status, json.load(reply)
-    except urllib.error.HTTPError as error:
-        return error.code, json.load(error)
-
-
-def live(address: str) -> dict[str, Any]:
-    with urllib.request.urlopen(f"{address}/swarmproof/live", timeout=30) as reply:
-        data: dict[str, Any] = json.load(reply)
-        return data
-
-
 @pytest.fixture(scope="module")
 def story(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Story]:
     folder = tmp_path_factory.mktemp("web")
@@ -124,14 +104,6 @@ def story(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Story]:
             yield seen
         finally:
             command.close()
-
-
-def answers(address: str) -> bool:
-    try:
-        with urllib.request.urlopen(address, timeout=5):
-            return True
-    except OSError:
-        return False
 
 
 def start_from_the_form(page: Page, address: str, seen: Story) -> None:

@@ -33,7 +33,7 @@ from swarmproof.web.monitoring import metrics, page_work
 from swarmproof.web.monitoring.page_work import BackgroundResults, in_slices
 from swarmproof.web.tabs import extended_stats
 from swarmproof.web.view import view
-from tests.web.test_view import SECOND, extension_of
+from tests.web.extensions import SECOND, extension_of
 
 NOW_NS = 100_000 * SECOND
 

@@ -12,7 +12,7 @@ from swarmproof import run_plan
 from tests.support.browser import chromium, keep, nameless, too_faint
 from tests.support.leftovers import Command
 from tests.support.processes import wait_until
-from tests.web.test_page import answers, live
+from tests.web.page_actions import answers, live
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")
 

@@ -15,7 +15,7 @@ from swarmproof.web.panels import MAX_CHART_FAULTS, PANELS, chart_faults, faults
 from swarmproof.web.tabs import fault_rows
 from tests.support.browser import chromium, keep
 from tests.support.real_runs import RealRun
-from tests.web.test_view import SECOND, extension_of
+from tests.web.extensions import SECOND, extension_of
 
 #: Neither the names nor the texts of the times are in the order of the values. `rare` has too few for a median.
 SCRIPT = """

@@ -3,8 +3,6 @@
 import time
 from contextlib import closing
 from pathlib import Path
-from types import SimpleNamespace
-from typing import Any
 
 import pytest
 from locust.stats import StatsError
@@ -25,23 +23,7 @@ from swarmproof.web.live_verdict import JUDGING, standing
 from swarmproof.web.routes import BadRequest, carry_out
 from swarmproof.web.tabs import COLUMNS, FAULTS, extended_stats, percentile_rows
 from swarmproof.web.view import view
-
-SECOND = 1_000_000_000
-
-
-def extension_of(run: RunDirectory | None, state: str, *, start_ns: int = 0, store: LatencyStore | None = None) -> Any:
-    """What `Live` looks at, without a Locust."""
-    runner = SimpleNamespace(state=state, user_count=3, errors={})
-    options = SimpleNamespace(run_dir=str(run.path) if run else "")
-    return SimpleNamespace(
-        environment=SimpleNamespace(parsed_options=options, runner=runner),
-        run=run,
-        store=store or LatencyStore(),
-        start_ns=start_ns,
-        end_ns=0,
-        problem="",
-        is_master=False,
-    )
+from tests.web.extensions import SECOND, extension_of
 
 
 @pytest.fixture

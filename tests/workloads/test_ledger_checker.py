@@ -8,54 +8,24 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from swarmproof.judge import judge
 from swarmproof.judge.case import Case
 from swarmproof.judge.data.write_marks import MAX_MARKS
 from swarmproof.judge.files import judge_file
 from swarmproof.judge.judging import verdict_of
-from swarmproof.records.histories.events import EventLog
-from swarmproof.records.histories.ledgers import PARTIAL, STOPPED, LedgerLog, OutsideRequests, Reading
+from swarmproof.records.histories.ledgers import PARTIAL, STOPPED, OutsideRequests
 from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.records.histories.writers import written_in
 from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run.leadership import Leader
-from swarmproof.records.run_directory import RUN_JSON, RunDirectory
+from swarmproof.records.run_directory import RUN_JSON
 from swarmproof.report.comparison.comparing import compare
 from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
 from swarmproof.report.markdown import run_markdown
 from swarmproof.report.outcome import export
-from swarmproof.supervisor.api.from_records import result
 from swarmproof.workloads.ledger.checking.evidence import MAX_REFS
 from tests.report.made import render_html
-
-
-class Shop:
-    def __init__(self, path):
-        self.run = RunDirectory(path)
-        self.run.prepare()
-        self.run.write_json(RUN_JSON, {})
-        self.log = EventLog(self.run.events_dir / "w.msgpack", "w")
-        self.orders = LedgerLog(self.log, "orders")
-        self.orders.declare()
-
-    def write(self, refs, status=OK, **details):
-        for ref in refs:
-            self.orders.end_write(self.orders.begin_write(1, ref), ref, status, **details)
-
-    def read(self, found, name="orders", *, follows=None, stored=None, proved=True, **how):
-        ledger = LedgerLog(self.log, name)
-        ledger.declare(follows=follows)
-        if proved:
-            ledger.proof("a")
-        ledger.end_read(ledger.begin_read(), found, Reading(**how), stored=stored)
-
-    def judge(self, **options):
-        self.log.close()
-        return judge(self.run, **options)
-
-    def ledgers(self):
-        return result(self.judge().exit_code, read_contents(self.run)).ledgers
+from tests.workloads.shop_history import Shop
 
 
 @pytest.fixture

@@ -10,7 +10,7 @@ import pytest
 
 from swarmproof.client.connections.transport import Endpoint, TlsFilter, client_context, dial
 from swarmproof.client.recording.failures import ConnectFailed
-from tests.servers.websocket_servers.test_websocket_kinds import make_certificate
+from tests.servers.websocket_servers.certificate import make_certificate
 
 
 @pytest.mark.parametrize("tls", [False, True])

@@ -14,7 +14,7 @@ from swarmproof.protocols.envelope import HEADER_BYTES
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.frames import LENGTH_BYTES
 from swarmproof.users.envelope.user import EnvelopeUser
-from tests.client.engine.test_kinds import KINDS, Calls, Devices, Kind
+from tests.client.engine.protocol_kinds import KINDS, Calls, Devices, Kind
 from tests.load.in_process import Told, in_process
 from tests.locustfiles.runs import run_locust
 from tests.support.processes import ROOT, ServerProcess

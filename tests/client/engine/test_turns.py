@@ -13,7 +13,7 @@ from swarmproof.client.engine import loop
 from swarmproof.client.engine.loop import TURN_NS, Engine
 from swarmproof.client.engine.slots import MAX_FAILURES
 from swarmproof.client.recording.failures import ConnectionLost
-from tests.client.engine.test_receiving import Talk
+from tests.client.engine.fake_engine import Talk
 
 DEADLINE_S = 60.0
 COST_NS = 1_000_000

@@ -29,8 +29,8 @@ from swarmproof.users.f00d.engine import F00DEngineConnection
 from swarmproof.users.f00d.user import F00DClient
 from swarmproof.users.websocket.rpc import WebSocketRpcClient
 from swarmproof.users.websocket.rpc_engine import WebSocketRpcEngineConnection
-from tests.client.engine.test_fast_path import Served, bytes_to_read
-from tests.client.engine.test_receiving import AtOnce
+from tests.client.engine.descriptors import Served, bytes_to_read
+from tests.client.engine.fake_engine import AtOnce
 
 DEPTH = 3
 METHODS = ("echo", "add", "get_time", "error_test")

@@ -9,7 +9,7 @@ from swarmproof.client.recording.failures import ConnectionLost, RequestFailure,
 from swarmproof.protocols.envelope import EnvelopeCodec, MsgType
 from swarmproof.protocols.kv import KvReply, encode_reply
 from swarmproof.users.kv.raft import RaftKvUser
-from tests.client.connections.test_connection import Client, framed, receive, serving
+from tests.client.connections.scripted_servers import Client, framed, receive, serving
 from tests.load.in_process import in_process
 
 ERROR = 2

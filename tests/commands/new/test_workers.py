@@ -11,13 +11,10 @@ import pytest
 from swarmproof.commands.new import commands
 from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.supervisor.launcher.pods.agent import installation
+from tests.commands.new.installation import DESCRIBE
 from tests.support.processes import ROOT
 
 pytestmark = pytest.mark.extended
-
-DESCRIBE = (
-    "import json, swarmproof.supervisor.launcher.pods.agent as a; print(json.dumps([a.__file__, a.installation()]))"
-)
 
 
 @pytest.fixture(autouse=True)

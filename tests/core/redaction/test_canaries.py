@@ -13,11 +13,9 @@ from pathlib import Path
 import msgpack
 import pytest
 import requests
-from typer.testing import CliRunner
 
-from swarmproof.commands.cli import app
-from swarmproof.core.redaction.known import forget
 from swarmproof.targets.runtime.sockets.ports import free_ports
+from tests.core.redaction.outputs import files_in, output_of
 from tests.support.leftovers import swarmproof
 from tests.support.processes import ROOT, wait_until
 
@@ -121,18 +119,6 @@ PAGES = (
 
 def leaks(outputs: dict[str, str]) -> dict[str, set[str]]:
     return {name: found for name, text in outputs.items() if (found := set(CANARY.findall(text)))}
-
-
-def files_in(folder: Path) -> dict[str, str]:
-    return {str(path): path.read_bytes().decode("latin-1") for path in folder.rglob("*") if path.is_file()}
-
-
-def output_of(*arguments: object) -> dict[str, str]:
-    forget()  # as in a new process
-    done = CliRunner().invoke(app, [str(one) for one in arguments])
-    assert isinstance(done.exception, SystemExit | None), done.exception
-    assert "Usage:" not in done.output, done.output
-    return {" ".join(map(str, arguments)): done.output}
 
 
 def page(url: str) -> str:

@@ -7,7 +7,7 @@ import pytest
 from swarmproof import run_plan
 from swarmproof.core.redaction.logs import redact_lines
 from swarmproof.supervisor.api.errors import RunError
-from tests.core.redaction.test_canaries import files_in, output_of
+from tests.core.redaction.outputs import files_in, output_of, showing
 from tests.support.leftovers import swarmproof
 
 SERVER = """
@@ -72,10 +72,6 @@ def shared_output(folder, code, *arguments):
     if (folder / "runs/latest/verdict.json").exists():
         outputs |= output_of("report", folder / "runs/latest") | output_of("check", folder / "runs/latest")
     return outputs | {path: text for path, text in files_in(folder / "runs").items() if "/nodes/" not in path}
-
-
-def showing(outputs, text):
-    return {name.rpartition("/")[2] for name, output in outputs.items() if text in output}
 
 
 @pytest.mark.extended

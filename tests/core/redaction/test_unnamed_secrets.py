@@ -20,7 +20,7 @@ from swarmproof.load.locust_adapter.http_clients.diversions import destination_o
 from swarmproof.load.setups.values import hide_secrets
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.records.service.routes import route_of
-from tests.core.redaction.test_canaries import files_in
+from tests.core.redaction.outputs import files_in
 from tests.support.real_runs import real_run
 
 #: Has no digit, so that only its redaction can hide it, and not the folding of ids.

@@ -4,9 +4,9 @@ import pytest
 from playwright.sync_api import expect
 
 from swarmproof.records.run.faults import read_faults
-from tests.end_to_end.game_day.test_marks import game_day
+from tests.end_to_end.game_day.failover import game_day
 from tests.support.browser import WITHIN_MS, chromium, keep
-from tests.web.test_page import act
+from tests.web.page_actions import act
 
 NAME = "<i>failover</i>"
 

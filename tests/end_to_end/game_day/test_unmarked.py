@@ -6,7 +6,7 @@ import shlex
 import pytest
 
 from swarmproof.report.contents import read_contents
-from tests.end_to_end.game_day.test_marks import EXPECTED, code_of_export, fail_over, game_day, start, swarmproof
+from tests.end_to_end.game_day.failover import EXPECTED, code_of_export, fail_over, game_day, start, swarmproof
 
 
 @pytest.mark.extended

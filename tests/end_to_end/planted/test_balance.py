@@ -7,11 +7,11 @@ import pytest
 from swarmproof.judge.checks.delivery.balance import Gap
 from swarmproof.judge.kinds import COUNTS_DIFFER
 from swarmproof.records.measurements.latency import LatencyStore
+from tests.end_to_end.planted.counting_server import SERVER
 from tests.end_to_end.planted.sweep import HERE
-from tests.support.processes import ROOT, wait_until
+from tests.support.processes import wait_until
 from tests.support.real_runs import RealRun
 
-SERVER = ROOT / "tests/load/scheduling/timing/arrival_server.py"
 #: Nothing but the counts may object.
 OPTIONS = ("--tolerate=lag", "--tolerate=failures", "--threshold=fail_ratio < 90%")
 

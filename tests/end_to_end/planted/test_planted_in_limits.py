@@ -20,11 +20,11 @@ from swarmproof.judge.limit_language.limits import read_limit, split_limit, spli
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.report.comparison.gate import KEPT, judge_changes, read_change
 from tests.end_to_end.planted.sweep import HERE, serving
-from tests.judge.limits import test_hung_requests, test_resends
+from tests.judge.limits import resends, waits
 from tests.judge.limits.load import judged
 from tests.judge.outages.results.cases import recorded
-from tests.report.test_gate import with_times
-from tests.supervisor.prometheus.test_asking import LENGTH_S, Fake
+from tests.report.comparison.timed_runs import with_times
+from tests.supervisor.prometheus.fake_api import LENGTH_S, Fake
 from tests.support.processes import ROOT, wait_until
 from tests.support.real_runs import CAP_S, RealRun
 
@@ -87,12 +87,12 @@ def meets(limit, store):
 
 @cache
 def with_a_waiting_user():
-    return test_hung_requests.with_waits("GET /cart", [3])
+    return waits.with_waits("GET /cart", [3])
 
 
 def meets_resend_limit():
-    store = test_resends.load({(test_resends.TOGGLE, 3): 1})
-    return test_resends.judged(store, test_resends.SPARED)[0]
+    store = resends.load({(resends.TOGGLE, 3): 1})
+    return resends.judged(store, resends.SPARED)[0]
 
 
 def meets_recovery_limit():

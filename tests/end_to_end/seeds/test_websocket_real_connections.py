@@ -7,7 +7,7 @@ import pytest
 from tests.locustfiles.runs import run_locust
 from tests.servers.clients import http_request, metric
 from tests.servers.tool_clients import TOKEN, ToolClient, text_of
-from tests.servers.websocket_servers.test_websocket_kinds import make_certificate
+from tests.servers.websocket_servers.certificate import make_certificate
 from tests.support.processes import ServerProcess, wait_until
 
 TOKEN_ENV = {"SWARMPROOF_TOKEN": TOKEN}

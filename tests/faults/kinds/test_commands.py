@@ -22,8 +22,8 @@ from swarmproof.supervisor.plan.schema import parse_plan
 from swarmproof.targets.references import Fields
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.shell import expand_for_shell
+from tests.faults.kinds.deploy_plans import plan
 from tests.faults.kinds.deploy_runs import Run
-from tests.faults.kinds.test_deploys import plan
 from tests.support.console import assert_exit
 from tests.support.leftovers import swarmproof
 from tests.support.processes import Process, ServerProcess, wait_until

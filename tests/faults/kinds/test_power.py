@@ -32,7 +32,7 @@ from swarmproof.targets.runtime.errors import TargetNotStarted
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.runtime.process import State
 from tests.faults.conftest import Harness
-from tests.judge.outages.test_impact import Load
+from tests.judge.outages.cases.curves import Load
 from tests.support.components import require_disks
 from tests.support.processes import process_with, wait_until
 

@@ -6,25 +6,15 @@ from swarmproof.judge import judge
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyLog
 from swarmproof.records.measurements.latency_recorder import LatencyRecorder
 from swarmproof.records.run.deploys import MIGRATION, ROLLBACK, ROLLOUT, Deploy, InstanceRun, Phase
-from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.observations import Observation, append_observation
 from swarmproof.records.run.service_kinds import BROKEN_VERSION, EXIT, RESTART, UNHEALTHY
 from swarmproof.records.run.traffic import LOAD, UNIDENTIFIED, Burst, Flow, Listener, Traffic, write_traffic
 from swarmproof.report.contents import read_contents
 from swarmproof.report.topics.deploys import side_by_side_bands
-from tests.judge.synthetic import MS, S, write_run
+from tests.judge.checks.cases.deploys import START, a_fault, at
+from tests.judge.synthetic import MS, write_run
 
-START = 1000 * S
 LOAD_S = 26
-
-
-def at(seconds):
-    return START + int(seconds * S)
-
-
-def a_fault(kind, target, from_s, to_s, number=2, **more):
-    times = {"requested_ns": at(from_s), "effect_ns": at(from_s), "healed_ns": at(to_s)}
-    return FaultRecord(number, kind, target, target, took_effect=True, **times, **more)
 
 
 def canary(names=("app2", "app2", "app2"), *, rolls_back=True):

@@ -1,6 +1,5 @@
 """What the checks of replies, of the user's code and of the generator make of a run's evidence."""
 
-import time
 from pathlib import Path
 from unittest import mock
 
@@ -10,36 +9,10 @@ from swarmproof.judge import judge
 from swarmproof.judge.checks.delivery.lag import MAX_HUB_LAG_S
 from swarmproof.records.measurements import violations as kinds
 from swarmproof.records.measurements.evidence import Evidence, Place
-from swarmproof.records.measurements.latency import FAILED, OK, LatencyLog, LatencyRecorder
+from swarmproof.records.measurements.latency import FAILED, LatencyRecorder
 from swarmproof.records.measurements.violations import ViolationLog
-from swarmproof.records.run_directory import RunDirectory
-from tests.judge.synthetic import S, fault, simulate, write_run
-
-NOW = time.monotonic_ns() // S * S  # a fault must take effect in the second in which it is requested
-
-
-def a_run(
-    root: Path,
-    recorder: LatencyRecorder,
-    evidence: Evidence | None = None,
-    *,
-    is_faulty: bool = False,
-    load: dict[str, object] | None = None,
-) -> RunDirectory:
-    faults = [fault(1, 2.0, NOW)] if is_faulty else None
-    run = write_run(root, [], start_ns=NOW, faults=faults, facts={"load": load} if load else None)
-    log = LatencyLog(run.latency_dir / "w.msgpack", "w")
-    log.append(recorder.take() | {"evidence": (evidence or Evidence()).take()})
-    log.close()
-    return run
-
-
-def answered(operation: str = "envelope echo", count: int = 20, outcome: int = OK) -> LatencyRecorder:
-    recorder = LatencyRecorder()
-    for number in range(count):
-        at_ns = NOW + S + number
-        recorder.record(operation, at_ns, at_ns, at_ns + 500_000, outcome)
-    return recorder
+from tests.judge.checks.cases.evidence import NOW, a_run, answered
+from tests.judge.synthetic import S, simulate, write_run
 
 
 def test_a_connection_is_no_reply(tmp_path: Path) -> None:
@@ -145,7 +118,7 @@ def test_a_generator_without_descriptors_or_whose_users_never_ran_is_no_evidence
 
 def test_one_limit_decides_whether_the_event_loop_was_the_bottleneck(tmp_path: Path) -> None:
     from swarmproof.load.process.measuring.generator_health import Health
-    from tests.load.process.measuring.test_generator_health import taken
+    from tests.load.process.measuring.samples import taken
 
     for lag_s in (MAX_HUB_LAG_S * 0.9, MAX_HUB_LAG_S * 1.1):
         health = Health()

@@ -8,7 +8,7 @@ import pytest
 from swarmproof.judge import INVALID, UNKNOWN, VALID, check_history
 from swarmproof.records.histories.operations import Operation
 from tests.judge.build import append, cas, get, put
-from tests.judge.counterexamples.test_proof import assert_proven
+from tests.judge.counterexamples.proofs import assert_proven
 from tests.judge.histories import Shape, true_history
 from tests.judge.reference import is_linearizable
 

@@ -1,10 +1,8 @@
 """Limits on metrics and groups: in thresholds, in `compare --fail-if` and in the goal of `capacity`."""
 
 import random
-from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-import numpy as np
 import pytest
 
 from swarmproof.judge.case import Case
@@ -12,8 +10,7 @@ from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.checks.performance.evidence import why_unended_waits_may_miss
 from swarmproof.judge.checks.performance.measuring import Samples, measure, why_inapplicable
 from swarmproof.judge.history import read_history
-from swarmproof.judge.limit_language.limits import Limit, ThresholdError, read_limit, split_limit
-from swarmproof.records.measurements.distribution import Distribution
+from swarmproof.judge.limit_language.limits import ThresholdError, split_limit
 from swarmproof.records.measurements.during import Period
 from swarmproof.records.measurements.latency import LatencyRecorder, LatencyStore
 from swarmproof.records.measurements.metrics import COMPLETE, FAILED, GROUP, METRIC, TIME, UNFINISHED, MetricRecorder
@@ -29,44 +26,11 @@ from swarmproof.report.topics.metrics import metric_lines
 from swarmproof.supervisor.plan.errors import PlanError
 from swarmproof.supervisor.search.capacity.goal import Goal, combine_limits
 from swarmproof.supervisor.search.capacity.window import Window
-
-S = 10**9
-SECONDS = range(1000, 1020)
-
-
-def run(*requests: str) -> LatencyStore:
-    """Twenty seconds in which these requests take 1 ms."""
-    recorder, store = LatencyRecorder(), LatencyStore(None, SECONDS.start * S, SECONDS.stop * S)
-    for second in SECONDS:
-        for name in requests or ["GET /"]:
-            recorder.record(name, second * S, second * S, second * S + 10**6)
-    store.add(recorder.take())
-    return store
-
-
-def add(
-    store: LatencyStore,
-    name: str,
-    values: Sequence[float],
-    kind: tuple[str, str, int] = ("", METRIC, COMPLETE),
-    *,
-    at: Iterable[int] = SECONDS,
-) -> LatencyStore:
-    packed = Distribution.of(np.array(values, dtype=float)).pack()
-    store.metrics.add({"series": [[name, *kind, [(second, packed) for second in at]]]})
-    return store
-
-
-def limit(text: str) -> Limit:
-    return read_limit(*split_limit(text))
+from tests.judge.checks.cases.metrics import SECONDS, S, add, contents, limit, run
 
 
 def measured(store: LatencyStore, text: str) -> float | None:
     return measure(store, limit(text), [(SECONDS.start, SECONDS.stop)], store.span())
-
-
-def contents(store: LatencyStore) -> Contents:
-    return Contents(RunDirectory(Path("run")), latency=store)
 
 
 def test_figures_and_windows_of_a_metric_leave_the_requests_alone() -> None:

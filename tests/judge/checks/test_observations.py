@@ -20,7 +20,7 @@ from swarmproof.report.result import result_of
 from swarmproof.report.stored_verdict import StoredVerdict
 from swarmproof.supervisor.plan.errors import PlanError
 from swarmproof.supervisor.plan.schema import parse_plan
-from tests.judge.checks.test_evidence import NOW, a_run, answered
+from tests.judge.checks.cases.evidence import NOW, a_run, answered
 from tests.judge.synthetic import S, fault
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 from swarmproof.judge.checks.performance import thresholds
-from tests.judge.outages.test_reconnects import CALL, LOGIN, Session
+from tests.judge.outages.cases.sessions import CALL, LOGIN, Session
 
 SEND = "rpc emit"
 

@@ -19,7 +19,7 @@ from swarmproof.records.run.service_kinds import (
     UNHEALTHY_AT_END,
     UNRECOVERED,
 )
-from tests.judge.checks import test_evidence
+from tests.judge.checks.cases import evidence
 from tests.judge.synthetic import MS, S, fault, simulate, write_run
 
 START = 1000 * S
@@ -200,9 +200,9 @@ def test_a_kill_may_fall_between_two_slow_writes(tmp_path, is_slow, before, fact
     ],
 )
 def test_a_fault_may_fall_between_two_slow_requests(tmp_path, outcomes, verdict):
-    recorder, now = LatencyRecorder(), test_evidence.NOW
+    recorder, now = LatencyRecorder(), evidence.NOW
     for second, outcome in outcomes.items():
         recorder.record("GET /", now + second * S, now + second * S, now + second * S + MS, outcome)
-    run = test_evidence.a_run(tmp_path, recorder)
+    run = evidence.a_run(tmp_path, recorder)
     append_fault(run, fault(1, 9.5, now))
     assert judge(run).check("faults").verdict == verdict

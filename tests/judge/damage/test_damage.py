@@ -1,7 +1,5 @@
 """A healthy run is a plain VALID, and no damaged copy of it is."""
 
-import shutil
-from collections.abc import Iterator
 from itertools import cycle, product
 from pathlib import Path
 from random import Random
@@ -18,6 +16,7 @@ from swarmproof.report.result import result_of
 from swarmproof.report.stored_verdict import StoredVerdict
 from swarmproof.supervisor.plan.schema import TARGET_KINDS
 from tests.judge.damage import damages, runs
+from tests.judge.damage.damaged_copies import copies
 from tests.judge.damage.runs import Real, run_real
 from tests.support.truth.entries import WORKLOADS
 
@@ -41,14 +40,6 @@ OF_FINAL_READS = {damages.drop_entry, damages.alter_entry, damages.fail_final_re
 def is_plain_valid(verdict: dict[str, Any]) -> bool:
     result = result_of(StoredVerdict.from_json(verdict))
     return (result.exit_code, result.colour) == (0, "valid")
-
-
-def copies(run: Path) -> Iterator[Path]:
-    """Yield a fresh copy of the run each time."""
-    copy = run.with_name("damaged")
-    while True:
-        shutil.rmtree(copy, ignore_errors=True)
-        yield shutil.copytree(run, copy, ignore=shutil.ignore_patterns("nodes", "report.html"))
 
 
 def damage_contents(run: Path, random: Random) -> set[damages.Damage]:

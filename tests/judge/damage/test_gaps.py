@@ -14,9 +14,9 @@ from swarmproof.judge.limit_language.statistics import STATISTICS
 from swarmproof.judge.verdict import Verdict
 from swarmproof.records.workloads import installed
 from tests.judge.damage import checked_runs, gaps, runs
+from tests.judge.damage.damaged_copies import copies
 from tests.judge.damage.damages import as_stored
 from tests.judge.damage.gaps import DELAYS, END, FAULTS, FINAL_READS, HEALS, HISTORY, INVARIANTS, LATENCIES
-from tests.judge.damage.test_damage import copies
 
 #: The simulated runs: a workload and its claim.
 SIMULATED = {name: (name, None) for name in runs.SIMULATED if name != runs.REQUESTS}

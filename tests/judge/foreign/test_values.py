@@ -16,7 +16,7 @@ from swarmproof.judge.foreign import edn
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
 from swarmproof.records.histories.operations import HistoryError
 from swarmproof.records.storage import json_maps
-from tests.judge.foreign.test_formats import EDN, GOOD_AND_BAD, LOG, as_edn, forms
+from tests.judge.foreign.samples import EDN, GOOD_AND_BAD, LOG, as_edn, forms
 
 REFUSED = "refused"
 BIG = 2**70

@@ -15,7 +15,8 @@ from swarmproof.records.prometheus import PROMETHEUS_JSON, Answer, Answers, Seri
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.comparison.gate import KEPT, judge_changes, read_change
 from swarmproof.report.contents import Contents
-from tests.judge.limits.selectors.test_records import ZERO, S, case_of, delta_of, steady
+from tests.judge.limits.selectors.given_requests import ZERO, case_of, delta_of, steady
+from tests.judge.synthetic import S
 
 FEW, MANY = 10, 40
 #: The methods of a store that pass over all names, in part within one line of Python.

@@ -15,13 +15,7 @@ from swarmproof.supervisor.search.capacity.doubts import StepLimits
 from swarmproof.supervisor.search.capacity.goal import Goal
 from swarmproof.supervisor.search.capacity.window import Window
 from tests.judge.limits.load import LENGTH_S, START_S, Load, facts_with, judged, ns
-
-
-def with_waits(name, since_s, load=None):
-    load = load or Load()
-    for at_s in since_s:
-        load.recorder.cancelled(name, ns(at_s), ns(at_s), ns(LENGTH_S - 0.001))
-    return load.store()
+from tests.judge.limits.waits import with_waits
 
 
 def with_polls(names):

@@ -16,7 +16,7 @@ from swarmproof.supervisor.plan.overrides import Overrides, override
 from swarmproof.supervisor.plan.schema import parse_plan
 from swarmproof.supervisor.plan.toml import dump_toml
 from swarmproof.supervisor.search.variants import BasePlan
-from tests.judge.checks.test_evidence import NOW, a_run
+from tests.judge.checks.cases.evidence import NOW, a_run
 from tests.judge.synthetic import S
 
 PLAN = '[load]\nlocustfile = "envelope"\nrun_time = 10\n[thresholds]\n'

@@ -6,7 +6,7 @@ from swarmproof.judge import judge
 from swarmproof.judge.limit_language.limits import split_limits
 from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder
-from tests.judge.checks.test_evidence import NOW, a_run
+from tests.judge.checks.cases.evidence import NOW, a_run
 from tests.judge.synthetic import S
 
 

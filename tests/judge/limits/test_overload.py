@@ -6,7 +6,7 @@ from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.judging import verdict_of
 from swarmproof.judge.verdict import INVALID, UNKNOWN
 from swarmproof.records.measurements.latency import FAILED
-from tests.judge.outages.test_reconnects import CALL, Session
+from tests.judge.outages.cases.sessions import CALL, Session
 
 
 def answer(load):

@@ -15,47 +15,15 @@ from swarmproof.judge.history import History
 from swarmproof.judge.limit_language.limits import parse
 from swarmproof.load.control.abort_thresholds import Watch
 from swarmproof.records.measurements.evidence import Evidence
-from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder
+from swarmproof.records.measurements.latency import FAILED, LatencyRecorder
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.records.service.diverted_samples import Diversion, RedirectKind, redirect_kind
+from swarmproof.records.service.diverted_samples import RedirectKind, redirect_kind
 from swarmproof.report.comparison import gate
 from swarmproof.report.contents import Contents
-from tests.judge.limits.load import LENGTH_S, START_S, Load, facts_with, judged, ns
-
-PAGE, FORM, USERS = "GET /account", "POST /order", 4
-
-
-class Visits(Load):
-    """Four users that have each submitted `POST /enter` in `on_start`."""
-
-    def __init__(self):
-        super().__init__()
-        self.evidence = Evidence()
-        self.account = self.evidence.load.classes["Member"]
-        self.account.started = USERS
-        self.account.start_requests.add("POST /enter")
-        for users in (self.account.asked, self.account.running):
-            users.update(dict.fromkeys(range(START_S, START_S + LENGTH_S), USERS))
-
-    def reached(self, count, took_s, name=PAGE, seconds=range(2, 18)):
-        for number in range(count):
-            end_ns = ns(seconds[number % len(seconds)] + 0.5)
-            self.recorder.record(name, end_ns - int(took_s * 1e9), end_ns - int(took_s * 1e9), end_ns)
-            self.account.count_request(name, OK)
-        return self
-
-    def diverted(self, count, took_s, name=PAGE, seconds=range(2, 18), **how):
-        diversion = Diversion("Member", name, "/enter", RedirectKind.TEMPORARY, True)._replace(**how)
-        for number in range(count):
-            self.evidence.diverted_samples.count(diversion, START_S + seconds[number % len(seconds)], int(took_s * 1e6))
-        return self.reached(count, took_s, name, seconds)
-
-    def store(self):
-        store = super().store()
-        store.evidence.add(self.evidence.take())
-        return store
+from tests.judge.limits.load import START_S, facts_with, judged, ns
+from tests.judge.limits.redirects import FORM, PAGE, USERS, Visits
 
 
 @pytest.mark.parametrize(

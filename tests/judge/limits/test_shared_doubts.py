@@ -12,8 +12,8 @@ from swarmproof.report.contents import Contents
 from swarmproof.supervisor.search.capacity.doubts import StepLimits
 from swarmproof.supervisor.search.capacity.goal import Goal
 from swarmproof.supervisor.search.capacity.window import Window
-from tests.judge.limits.selectors.test_records import delta_of, steady, task
-from tests.judge.limits.selectors.test_undelivered import FIRST_S, PERIOD, QUICK, cut, row_of, run_of
+from tests.judge.limits.selectors.given_requests import delta_of, steady, task
+from tests.judge.limits.selectors.undelivered import FIRST_S, PERIOD, QUICK, cut, row_of, run_of
 
 PAGES = steady("A", "GET /", per_s=40)
 RATE = PERIOD | LoadInfo(profile=resolve([DeclaredClass(name="A", load={"rate": 40})], LoadOptions()))

@@ -15,7 +15,7 @@ from swarmproof.records.loads.resolution import DeclaredClass, LoadOptions, reso
 from swarmproof.records.rates import Stage, parse_stages, unit_warnings
 from swarmproof.report.comparison.change import read_change
 from swarmproof.supervisor.plan.schema import parse_plan
-from tests.judge.limits.selectors.test_records import delta_of, holds, result, steady, task
+from tests.judge.limits.selectors.given_requests import delta_of, holds, result, steady, task
 
 SEEDED = settings(max_examples=100, deadline=None, derandomize=True)
 SECONDS = {"ms": 0.001, "s": 1, "m": 60, "min": 60, "h": 3600}

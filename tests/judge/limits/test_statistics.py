@@ -19,12 +19,13 @@ from swarmproof.supervisor.plan.errors import PlanError
 from swarmproof.supervisor.search.capacity.goal import Goal, combine_limits
 from swarmproof.supervisor.search.capacity.sample_size import sample_size
 from swarmproof.supervisor.search.capacity.window import Window
-from tests.judge.checks.test_metric_limits import add, contents, limit, run
+from tests.judge.checks.cases.metrics import add, contents, limit, run
 from tests.judge.limits.load import Load, judged
-from tests.judge.limits.selectors.test_records import ZERO, S, case_of, delta_of, result, steady
-from tests.judge.limits.stalls.test_simulated import Stalling, held
-from tests.judge.limits.test_redirects import Visits
-from tests.judge.outages.slowdowns.test_medians import replies, slowdowns
+from tests.judge.limits.redirects import Visits
+from tests.judge.limits.selectors.given_requests import ZERO, case_of, delta_of, result, steady
+from tests.judge.limits.stalls.simulation import Stalling, held
+from tests.judge.outages.slowdowns.handwritten import replies, slowdowns
+from tests.judge.synthetic import S
 
 
 def deviation(values, counts):

@@ -17,7 +17,7 @@ from swarmproof.workloads.bank import losses as lost_transfers
 from swarmproof.workloads.list_append.checker import assess_appends
 from tests.judge.transactions.agreement import as_registers
 from tests.judge.transactions.databases import KEEPS, history
-from tests.judge.transactions.test_registers import txn
+from tests.judge.transactions.registers import txn
 
 KEYS = "abcd"
 AT_FIRST: dict[str, Any] = {

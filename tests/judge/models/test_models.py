@@ -15,30 +15,7 @@ from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
 from swarmproof.records.histories.operations import HistoryError
 from swarmproof.records.workloads import installed
 from swarmproof.workloads.long_fork import checker as long_fork
-
-Line = dict[str, Any]
-
-
-def op(what: str, value: Any, call: int, back: int | None, client: int = 0) -> Line:
-    """One line of our own format; an operation without a return is one whose outcome is unknown."""
-    line = {
-        "client": client,
-        "op": what,
-        "value": value,
-        "call": call,
-        "status": "info" if back is None else "ok",
-    }
-    return line if back is None else {**line, "return": back}
-
-
-def judged(folder: Path, lines: list[Line], **options: str) -> tuple[str, str, str]:
-    """Model, verdict, and the sentence that proves it (or the reason)."""
-    path = folder / "history.jsonl"
-    path.write_text("".join(json.dumps(line) + "\n" for line in lines))
-    answer = judge_file(path, **options)
-    example = answer.counterexample
-    return answer.taken_for.rpartition(", ")[2], answer.verdict, example["sentence"] if example else answer.summary
-
+from tests.judge.models.histories import Line, judged, op
 
 COUNTER = [op("add", 1, 0, 5), op("add", 2, 10, 30, client=1), op("read", 1, 12, 15), op("read", 3, 40, 50)]
 SET = [op("add", 7, 0, 5), op("add", 8, 10, None, client=1), op("read", [7], 12, 15), op("read", [7, 8], 40, 50)]

@@ -8,7 +8,7 @@ from swarmproof.judge.history import read_history
 from swarmproof.judge.order.linearizability import check
 from swarmproof.records.histories.operations import Operation
 from tests.judge.build import append, cas, delete, get, put
-from tests.judge.order.test_zones import kind_of
+from tests.judge.order.zones import kind_of
 
 PAIRS = {
     "acknowledged appends are read in order": (

@@ -15,7 +15,7 @@ from swarmproof.records.histories.operations import Operation
 from tests.judge.build import append, cas, delete, get, put
 from tests.judge.histories import FLAVOURS, Shape, random_history
 from tests.judge.lagging_store import lagging_history
-from tests.judge.order.test_agreement import operations
+from tests.judge.order.random_histories import operations
 from tests.judge.reference import is_linearizable, is_sequential
 
 YES, NO, UNDECIDED = "sequential", "not sequential", "unknown"

@@ -13,7 +13,7 @@ from swarmproof.records.histories.jsonl import from_json, read_jsonl, to_json
 from swarmproof.records.histories.operations import Operation
 from tests.judge.agreement import show
 from tests.judge.build import append, cas, get, put
-from tests.judge.counterexamples.test_proof import assert_proven
+from tests.judge.counterexamples.proofs import assert_proven
 from tests.judge.histories import Shape, random_history
 from tests.judge.reference import is_linearizable
 

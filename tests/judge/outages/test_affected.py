@@ -1,7 +1,5 @@
 """Whose operations a fault is costed with."""
 
-from typing import Any
-
 import pytest
 
 from swarmproof.judge.outages.affected import Affected, Clients
@@ -13,14 +11,9 @@ from swarmproof.users.kv.raft import RaftKvClient
 from swarmproof.users.websocket.echo import WebSocketEchoClient
 from swarmproof.users.websocket.rpc import WebSocketRpcClient
 from swarmproof.users.websocket.tools import WebSocketToolsClient
+from tests.judge.outages.cases.targets import target
 
 MIXED = ("envelope connect", "envelope echo", "f00d toggle", "kv append", "kv get", "rpc echo", "websocket echo text")
-
-
-def target(kind: str, port: int, *members: str, name: str = "", scheme: str = "tcp") -> dict[str, Any]:
-    name = name or kind
-    address = f"{scheme}://127.0.0.1:{port}"
-    return {"name": name, "kind": kind, "address": address, "members": [{"name": m} for m in members or (name,)]}
 
 
 def kill(chosen: str) -> FaultRecord:

@@ -4,18 +4,13 @@ import pytest
 
 from swarmproof.judge.checks.availability import liveness
 from swarmproof.judge.checks.availability.recovery_time import recovery_of
-from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.outages.recovery import RecoveryTime
 from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.measurements.latency import FAILED, OK
+from tests.judge.outages.cases.bounds import holds
+from tests.judge.outages.cases.curves import Load, between
 from tests.judge.outages.simulator.sketch import STOP, Sketch
 from tests.judge.outages.simulator.world import CLEAN, checked, result_of
-from tests.judge.outages.test_impact import Load, between
-
-
-def holds(world: Sketch, limit_s: float) -> bool | None:
-    world.facts["thresholds"] = {"recovery": f"< {limit_s}s"}
-    return thresholds.assess(world.case()).evidence["results"][0]["holds"]
 
 
 @pytest.mark.parametrize("how", ["fails", "hangs"])

@@ -8,31 +8,15 @@ from pydantic import TypeAdapter
 from swarmproof import Outage
 from swarmproof.judge import INVALID
 from swarmproof.judge.checks.availability import liveness
-from swarmproof.judge.outages.costs import write_outages
 from swarmproof.records.histories import operations
 from swarmproof.records.measurements import latency
-from swarmproof.records.run.faults import append_fault
 from swarmproof.records.run.leadership import Leader
-from swarmproof.records.run_directory import RUN_JSON, RunDirectory
-from swarmproof.report.contents import Contents, read_contents
+from swarmproof.records.run_directory import RunDirectory
+from swarmproof.report.contents import Contents
 from swarmproof.report.pages.series import fault_bands
 from swarmproof.report.wording import fault_summary, further_elections
-from tests.judge.outages.test_impact import SEEDS, Curve, Load, between
-
-
-def blocked(*periods: tuple[float, float]) -> Curve:
-    return lambda at_s: next((end - at_s for begin, end in periods if begin <= at_s < end), 0) + 0.005
-
-
-def analysed(load: Load, run: RunDirectory) -> Contents:
-    run.write_json(RUN_JSON, load.facts)
-    log = latency.LatencyLog(run.latency_dir / "w.msgpack", "w")
-    log.append(load.recorder.take())
-    log.close()
-    for fault in load.faults:
-        append_fault(run, fault)
-    write_outages(run)
-    return read_contents(run)
+from tests.judge.outages.cases.curves import SEEDS, Curve, Load, between
+from tests.judge.outages.cases.downtime import analysed, blocked
 
 
 @pytest.fixture

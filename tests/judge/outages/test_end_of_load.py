@@ -10,7 +10,7 @@ from swarmproof.records.histories.operations import Operation
 from swarmproof.records.measurements.latency import FAILED, OK
 from swarmproof.records.run.run_info import RunInfo
 from tests.judge.build import history_of
-from tests.judge.outages.test_impact import Load
+from tests.judge.outages.cases.curves import Load
 
 
 @pytest.mark.parametrize("is_exact", [True, False])

@@ -7,7 +7,7 @@ from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.kinds import LASTING_OUTAGE, NO_RECOVERY
 from swarmproof.judge.verdict import VALID
 from swarmproof.records.measurements.latency import FAILED, OK
-from tests.judge.outages.test_impact import Load, between
+from tests.judge.outages.cases.curves import Load, between
 
 
 def polled(lengths_s, *, users=5, end_s=70, fault=None, think_s=0.0, hangs_from_s=999):

@@ -21,9 +21,9 @@ from swarmproof.records.run_directory import OUTAGES_CSV, RUN_JSON, RunDirectory
 from swarmproof.report.pages.html import write_html
 from swarmproof.web.live_run import Live
 from swarmproof.web.view import view
-from tests.judge.outages.test_downtime import analysed, blocked
-from tests.judge.outages.test_impact import NEVER, Load, between
-from tests.web.test_view import extension_of
+from tests.judge.outages.cases.curves import NEVER, Load, between
+from tests.judge.outages.cases.downtime import analysed, blocked
+from tests.web.extensions import extension_of
 
 #: The fault is at 5 s, and the service stays available for another half second.
 DOWN_S, UP_S = 5.5, 9.0

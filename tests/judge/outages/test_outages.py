@@ -13,7 +13,7 @@ from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import OUTAGES_CSV, RUN_JSON, RunDirectory
 from swarmproof.report.contents import read_contents
 from tests.judge.build import history_of
-from tests.judge.outages import test_whole_seconds as seconds
+from tests.judge.outages.cases import latencies as seconds
 
 MS = 1_000_000
 START = 10_000 * MS

@@ -8,7 +8,7 @@ from swarmproof.judge.checks.availability import liveness
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.verdict import INVALID, MISSED, UNKNOWN, VALID
 from swarmproof.records.measurements.latency import FAILED, OK
-from tests.judge.outages.test_reconnects import CALL, LOGIN, TICK, Session
+from tests.judge.outages.cases.sessions import CALL, LOGIN, TICK, Session
 
 with_and_without_calls = pytest.mark.parametrize("has_calls", [True, False])
 

@@ -7,7 +7,7 @@ import pytest
 from swarmproof.judge import INVALID, UNKNOWN
 from swarmproof.judge.judging import assess_run
 from swarmproof.records.measurements.evidence import SHORTAGES, Place, Raised
-from tests.judge.outages.test_impact import Load, between
+from tests.judge.outages.cases.curves import Load, between
 
 KILL = ((5, 8),)
 

@@ -6,9 +6,9 @@ import pytest
 
 from swarmproof.judge.outages.baseline import Counts, shows_recovery
 from swarmproof.records.measurements.latency import FAILED, OK
+from tests.judge.outages.cases.bounds import holds
 from tests.judge.outages.simulator.sketch import Sketch
 from tests.judge.outages.simulator.world import checked
-from tests.judge.outages.test_bounds import holds
 
 
 @pytest.mark.parametrize(

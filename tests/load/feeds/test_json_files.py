@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from swarmproof.load.feeds import json_files
 from swarmproof.load.feeds.rows import Format, Rows
 from swarmproof.load.script.feed_errors import FeedError
-from tests.load.feeds.test_rows import rows
+from tests.load.feeds.row_files import rows
 
 ROWS = [{"user": "Jörg 😀", "tags": ["]", {"a": None}], "score": -1.5e-7}, {"user": 'a"\\', "card": 2**70, "ok": True}]
 VALUES = st.recursive(

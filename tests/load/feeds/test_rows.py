@@ -17,15 +17,10 @@ from hypothesis import strategies as st
 from swarmproof import Feed
 from swarmproof.core.redaction import redact
 from swarmproof.load.script.feed_errors import FeedError, FeedUsedUp
+from tests.load.feeds.row_files import rows
 
 ROWS = [{"user": "Jörg", "city": "Köln, Süd"}, {"user": "ann", "city": "Oslo"}]
 PLAIN = 'user,city\nJörg,"Köln, Süd"\nann,Oslo\n'
-
-
-def rows(folder: Path, data: str | bytes, name: str = "accounts.csv", **said: Any) -> list[dict[str, Any]]:
-    path = folder / name
-    path.write_bytes(data if isinstance(data, bytes) else data.encode())
-    return list(Feed(path, **said))
 
 
 @pytest.mark.parametrize(

@@ -13,11 +13,8 @@ import locust
 import pytest
 from locust import event, runners, stats, web
 
-import swarmproof
+from tests.load.locust_adapter.source_files import MODULES, PACKAGE
 
-#: The imported package, which may be an installed wheel. In a checkout three of its folders are links.
-PACKAGE = Path(swarmproof.__file__).parent
-MODULES = {path for top in ("", "users", "locustfiles") for path in (PACKAGE / top).rglob("*.py")}
 SOURCE = "".join(path.read_text("utf-8") for path in Path(locust.__path__[0]).rglob("*.py"))
 PRIVATE = {*re.findall(r"(?:self\.|def |\n)(_[a-zA-Z]\w*)", SOURCE)}
 PRIVATE |= {name for name in dir(argparse.ArgumentParser()) if re.match("_[a-z]", name)}

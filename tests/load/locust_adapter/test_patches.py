@@ -13,7 +13,7 @@ from swarmproof.load.locust_adapter import patches
 from swarmproof.load.locust_adapter.connections.trust_stores import SHARED_BUNDLES
 from swarmproof.load.locust_adapter.runtime.optimizations import are_switched_off
 from tests.load.locust_adapter import patch_sites
-from tests.load.locust_adapter.test_boundary import MODULES
+from tests.load.locust_adapter.source_files import MODULES
 
 WRAPPED = {
     "asyncio.base_events.BaseEventLoop": "create_task default_exception_handler",

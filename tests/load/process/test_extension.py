@@ -2,14 +2,9 @@
 
 import csv
 import json
-import os
 import re
 import signal
-import subprocess
-import sys
 import time
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -21,38 +16,11 @@ from swarmproof.records.measurements.violations import read_violations
 from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import LATENCY_HLOG, REQUESTS_CSV, REQUESTS_JSON, RUN_JSON, RunDirectory
 from swarmproof.report.numbers import count
-from swarmproof.targets.runtime.sockets.ports import free_ports
+from tests.load.process.clockwork_runs import PLAIN, SCENARIO, run_locust
 from tests.records.measurements.hlog_reading import read_hlog
-from tests.support.processes import ROOT
-from tests.support.real_runs import RealRun, real_run
+from tests.support.real_runs import RealRun
 
-SCENARIO = Path(__file__).with_name("clockwork.py")
 END_DEADLINE_S = 60.0
-#: Each user has a `wait_time`, and ticks at most 143 times a second.
-PLAIN = {"command": "locust", "rate": None}
-
-
-@contextmanager
-def locust(folder: Path, *arguments: str, **environment: str) -> Iterator[subprocess.Popen[str]]:
-    process = subprocess.Popen(
-        [sys.executable, "-m", "locust", "-f", str(SCENARIO), "--only-summary", *arguments],
-        cwd=folder,
-        env={**os.environ, "PYTHONPATH": str(ROOT), **environment},
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-    )
-    try:
-        yield process
-    finally:
-        if process.poll() is None:
-            process.kill()
-        process.communicate()
-
-
-def run_locust(folder: Path, *arguments: str, **environment: str) -> tuple[int, str]:
-    result = real_run(folder, SCENARIO, *arguments, env=environment, **PLAIN)
-    return result.returncode, result.console
 
 
 def run_ticks(folder: Path, ticks: int, users: int = 1, **env: str) -> tuple[int, str]:
@@ -68,10 +36,6 @@ def locust_count(output: str) -> int:
     match = re.search(r"Aggregated\s+(\d+)", output)
     assert match, output
     return int(match[1])
-
-
-def free_port() -> int:
-    return free_ports(1)[0]
 
 
 @pytest.mark.extended

@@ -27,9 +27,9 @@ from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run.leadership import Leader, append_leader
 from swarmproof.records.run_directory import VERDICT_JSON, RunDirectory
 from swarmproof.web.monitoring.metrics import BUCKETS_S, RunCollector, cumulative_buckets
-from tests.end_to_end.test_prometheus import check_metrics, prometheus, query, unused_port
-from tests.load.process.test_extension import free_port
+from tests.load.process.clockwork_runs import free_port
 from tests.servers.clients import http_request
+from tests.supervisor.prometheus.programs import check_metrics, prometheus, query, unused_port
 from tests.support.components import require
 from tests.support.processes import ROOT, Process, wait_until
 

@@ -14,7 +14,7 @@ from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.offered import Offered
 from swarmproof.records.measurements.request_names import OTHER_NAMES
 from swarmproof.web.monitoring.metrics import RunCollector
-from tests.load.script.test_other_clients import pages
+from tests.load.script.pages import pages
 from tests.locustfiles.runs import LocustRun, run_locust
 
 pytestmark = pytest.mark.extended

@@ -9,7 +9,7 @@ import pytest
 
 from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import RunDirectory
-from tests.load.process.test_extension import free_port, locust, run_locust
+from tests.load.process.clockwork_runs import free_port, locust, run_locust
 from tests.locustfiles.runs import run_locust as run_scenario
 from tests.support.processes import wait_until
 

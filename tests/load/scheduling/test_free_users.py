@@ -4,7 +4,7 @@ import pytest
 
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.service.interruptions import InterruptionKind
-from tests.load.scheduling.test_runs import Run
+from tests.load.scheduling.scheduled_runs import Run
 
 
 @pytest.mark.extended

@@ -19,7 +19,7 @@ from swarmproof.records.loads.succession import in_start_order
 from swarmproof.records.run.faults import read_faults
 from swarmproof.report.contents import read_contents
 from swarmproof.supervisor.api import from_records
-from tests.load.scheduling.test_runs import SCRIPT, Run
+from tests.load.scheduling.scheduled_runs import SCRIPT, Run
 from tests.workloads.ledger.bookings import logged, plan, script
 
 COUNTED, STAGED = {"iterations": 5}, {"users": "2 for 10s", "start": 3}

@@ -18,7 +18,7 @@ from swarmproof.load.script.raised_calls import mark_failure_reported, unreporte
 from swarmproof.records.measurements.evidence import CallFailure, Place
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RunDirectory
-from tests.judge.outages.test_reconnects import CALL, Session
+from tests.judge.outages.cases.sessions import CALL, Session
 
 CONNECTION, TIMEOUT, POSSIBLY_COUNTED, POSSIBLE = CallFailure
 

@@ -13,7 +13,7 @@ from swarmproof.load.tracking.lineage import note_loss
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.run_directory import RUN_JSON
 from tests.locustfiles.runs import LocustRun, run_locust
-from tests.users.test_framed import LineServer
+from tests.users.line_server import LineServer
 
 S = 1_000_000_000
 SCENARIO = str(Path(__file__).with_name("raising_scenario.py"))

@@ -23,7 +23,7 @@ from swarmproof.records.measurements.metric_store import MetricStore
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.contents import read_contents
 from swarmproof.report.pages.html import write_html
-from tests.load.process.test_extension import free_port
+from tests.load.process.clockwork_runs import free_port
 from tests.load.script.pages import pages
 from tests.support.browser import chromium, keep, nameless, too_faint
 from tests.support.processes import wait_until

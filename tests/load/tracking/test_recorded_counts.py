@@ -5,7 +5,7 @@ import pytest
 from swarmproof.records.measurements.evidence import Evidence, Place
 from swarmproof.records.measurements.latency.recorded_counts import add_delta, counts_of_store
 from swarmproof.records.service.control_counts import RecordedCounts
-from tests.judge.outages.test_reconnects import CALL, Session
+from tests.judge.outages.cases.sessions import CALL, Session
 
 
 def test_connection_attempts_count_beside_requests():

@@ -13,17 +13,7 @@ from swarmproof.protocols.calls.json_rpc import JsonRpcCodec, error_object_in
 from swarmproof.protocols.calls.messages import ErrorReply, Push, Reply
 from swarmproof.protocols.calls.msgpack_rpc import MsgpackRpcCodec
 from swarmproof.protocols.errors import RemoteProtocolError
-
-KEYS = st.sampled_from(["id", "result", "error", "method", "params", "code", "message"])
-VALUES = st.recursive(
-    st.none() | st.booleans() | st.integers(0, 3) | st.text(max_size=5),
-    lambda inner: st.lists(inner, max_size=4) | st.dictionaries(KEYS, inner, max_size=3),
-    max_leaves=8,
-)
-
-
-def dump(value):
-    return json.dumps(value).encode()
+from tests.protocols.calls.values import VALUES, dump
 
 
 @pytest.mark.further(keep=1)

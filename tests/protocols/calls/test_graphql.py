@@ -12,7 +12,7 @@ from swarmproof.protocols.calls.graphql_documents import operation_of
 from swarmproof.protocols.calls.graphql_ws import WRONG_SUBPROTOCOL, GraphQLCodec, Request
 from swarmproof.protocols.calls.messages import ErrorReply, Push, Reply, StreamEnd
 from swarmproof.protocols.errors import RemoteProtocolError
-from tests.protocols.calls.test_codecs import VALUES, dump
+from tests.protocols.calls.values import VALUES, dump
 
 NEXT = {"type": "next", "payload": {"data": {"a": 1}}}
 ERROR = {"type": "error", "payload": [{"message": "no"}]}

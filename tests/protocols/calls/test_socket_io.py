@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from swarmproof.protocols.calls.socket_io import OLD_VERSION, SocketIOCodec
 from swarmproof.protocols.errors import RemoteProtocolError
-from tests.protocols.calls.test_codecs import KEYS, VALUES, dump
+from tests.protocols.calls.values import KEYS, VALUES, dump
 
 WITH_BYTES = st.recursive(
     st.none() | st.integers(-9, 9) | st.text(max_size=4) | st.binary(max_size=4),

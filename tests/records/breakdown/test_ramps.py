@@ -15,7 +15,7 @@ from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.report.markdown import run_markdown
 from swarmproof.report.topics.breakdown import BRIEF_PARTS, BRIEF_ROWS, console_tables
 from swarmproof.supervisor.api.from_records import result
-from tests.records.breakdown.test_table import contents_of, group, played, quick
+from tests.records.breakdown.recorded_loads import contents_of, group, played, quick
 from tests.report.made import render_html
 
 

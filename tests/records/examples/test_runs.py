@@ -12,12 +12,11 @@ from playwright.sync_api import expect
 from swarmproof.records.examples.logs import read_example_logs
 from swarmproof.records.examples.stored import read_examples
 from swarmproof.records.run_directory import RunDirectory
-from tests.core.redaction.test_canaries import files_in, output_of
-from tests.core.redaction.test_service_logs import showing
+from tests.core.redaction.outputs import files_in, output_of, showing
 from tests.support.browser import chromium, keep
 from tests.support.leftovers import Command, swarmproof
 from tests.support.processes import wait_until
-from tests.web.test_page import answers, live
+from tests.web.page_actions import answers, live
 
 pytestmark = pytest.mark.slow
 

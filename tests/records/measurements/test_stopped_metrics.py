@@ -7,9 +7,9 @@ import pytest
 from swarmproof.records.measurements.metrics import COMPLETE, GROUP, TIME
 from swarmproof.records.run.span import Span
 from swarmproof.report.contents import read_contents
-from tests.judge.checks.test_metric_limits import SECONDS, add, run
+from tests.judge.checks.cases.metrics import SECONDS, add, run
 from tests.judge.limits.load import judged
-from tests.locustfiles.test_changed_main_job import serving
+from tests.locustfiles.changed_checkout import serving
 from tests.support.real_runs import real_run
 
 START_S = SECONDS.start

@@ -6,7 +6,9 @@ import pytest
 
 from swarmproof.records.examples.stored import Example, Exchange
 from swarmproof.report.causes import slowest
-from tests.report.hops.test_result_line import NOW, S, contents_of
+from tests.judge.checks.cases.evidence import NOW
+from tests.report.hops.run_contents import contents_of
+from tests.report.hops.sketches import S
 
 
 @pytest.mark.parametrize(("login_s", "is_slowest"), [(1, True), (3, False)])

@@ -6,8 +6,7 @@ import pytest
 
 from swarmproof.report.contents import read_contents
 from swarmproof.report.summary import summary_of
-from tests.core.redaction.test_canaries import files_in
-from tests.core.redaction.test_service_logs import showing
+from tests.core.redaction.outputs import files_in, showing
 from tests.report.causes.runs import CLIENTS, HERE, logged_run
 
 pytestmark = pytest.mark.slow

@@ -4,8 +4,7 @@ from collections import Counter
 
 import pytest
 
-from tests.core.redaction.test_canaries import files_in
-from tests.core.redaction.test_service_logs import showing
+from tests.core.redaction.outputs import files_in, showing
 from tests.report.causes.runs import logged_run
 
 pytestmark = pytest.mark.slow

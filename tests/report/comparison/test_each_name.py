@@ -7,9 +7,10 @@ import pytest
 
 from swarmproof.report.comparison.comparing import compare
 from swarmproof.report.comparison.each_name import NEW, RARE
-from swarmproof.report.comparison.gate import FAILED, KEPT, UNKNOWN, Outcome, judge_changes, read_change
+from swarmproof.report.comparison.gate import FAILED, KEPT, UNKNOWN, Outcome
 from swarmproof.report.contents import Contents
 from tests.report.comparison.application import WEIGHTS, exit_codes, simulated
+from tests.report.comparison.gates import judged
 
 EACH = "p50{*} > +25%"
 
@@ -17,10 +18,6 @@ EACH = "p50{*} > +25%"
 @pytest.fixture(scope="module")
 def base() -> Contents:
     return simulated(0)
-
-
-def judged(limit: str, base: Contents, run: Contents) -> Outcome:
-    return judge_changes([read_change(limit)], base, run)[0]
 
 
 def names_with(found: Outcome, outcome: str) -> list[str]:

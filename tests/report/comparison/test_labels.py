@@ -19,7 +19,7 @@ from swarmproof.supervisor.api.execution import open_plan
 from swarmproof.supervisor.api.options import check_options, command_line
 from swarmproof.supervisor.plan.errors import PlanError
 from swarmproof.supervisor.plan.overrides import Overrides, override
-from tests.report.test_comparing import loaded_run
+from tests.report.comparison.loaded_runs import loaded_run
 
 MARKUP = '=1+1 <b>"|`'
 

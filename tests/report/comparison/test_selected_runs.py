@@ -9,10 +9,10 @@ from swarmproof.records.measurements.latency import OK, LatencyRecorder, Latency
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.comparison.gate import FAILED, KEPT, UNKNOWN, GateError
 from swarmproof.report.contents import Contents
-from tests.judge.limits.selectors.test_records import ZERO, delta_of, steady, task
-from tests.judge.limits.selectors.test_undelivered import cut
+from tests.judge.limits.selectors.given_requests import ZERO, delta_of, steady, task
+from tests.judge.limits.selectors.undelivered import cut
 from tests.judge.synthetic import S
-from tests.report.comparison.test_each_name import judged
+from tests.report.comparison.gates import judged
 
 
 def run_of(*requests: tuple[str, str, int], failing: str | None = None) -> Contents:

@@ -21,9 +21,9 @@ from swarmproof.report.junit import render_junit
 from swarmproof.report.markdown import run_markdown
 from swarmproof.report.summary import summary_of
 from swarmproof.report.topics.waiting import waiting_of, waiting_text
+from tests.report.cases.summaries import killed
+from tests.report.hops.run_contents import contents_of
 from tests.report.hops.sketches import S, calls, hop, record_of
-from tests.report.hops.test_result_line import contents_of
-from tests.report.test_summary import killed
 
 IDLE = CpuDemand(allowed=4, quota=0, busy=0.3, busiest_process=0.1, busiest_thread=0.1, runnable=0.1)
 ONE_THREAD = IDLE._replace(busy=1.4, busiest_process=1.3, busiest_thread=0.98, runnable=1.3)

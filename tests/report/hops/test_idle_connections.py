@@ -9,7 +9,7 @@ import pytest
 from swarmproof.core.units import NS_PER_S
 from swarmproof.records.hops import Hop
 from swarmproof.supervisor.watch.hops.counting import Route
-from tests.report.hops.test_counting import TICK_S, Service, send
+from tests.report.hops.services import TICK_S, Service, send
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs sock_diag")
 

@@ -15,7 +15,7 @@ from swarmproof.report.topics.hops import hop_map
 from swarmproof.supervisor.watch.hops.counting import MAX_PARTS, HopCounter, Route
 from swarmproof.supervisor.watch.hops.watch import Routes
 from tests.report.hops.sketches import PERIOD, S, calls, hop, record_of
-from tests.report.hops.test_waiting_unix import unix
+from tests.report.hops.unix_hops import unix
 
 FAST, SLOW = calls(4, 0.03), calls(4, 1.53)
 LIMIT = WaitingQuestion(PERIOD, [PERIOD], limit_s=1.0)

@@ -8,8 +8,8 @@ from swarmproof.judge.kinds import LASTING_SLOWDOWN
 from swarmproof.judge.public_check import as_check
 from swarmproof.judge.verdict import INVALID, Verdict
 from swarmproof.report.advice.next_steps import completed
+from tests.report.cases.summaries import killed
 from tests.report.hops.sketches import calls, record_of
-from tests.report.test_summary import killed
 
 MEMBERS = {"app": ["app"], "stock": ["stock1", "stock2"]}
 STEP = "see in the server's log"

@@ -6,25 +6,13 @@ import pytest
 
 from swarmproof.records.hops import joined
 from swarmproof.records.store_activity import StoreActivity
-from swarmproof.report.hops.waiting import TracingObstacle, WaitingQuestion, find_waiting
+from swarmproof.report.hops.waiting import TracingObstacle
 from swarmproof.report.topics.waiting import waiting_text
-from tests.report.hops.sketches import BEGIN_S, PERIOD, S, calls, hop, record_of
+from tests.report.hops.findings import after_fault, over_limit
+from tests.report.hops.sketches import calls, hop, record_of
 
 HEALTHY = {"load>nginx": calls(20, 0.11), "nginx>app": calls(20, 0.11), "app>stock": calls(20, 0.1)}
 QUEUED = {"load>nginx": calls(20, 2), "nginx>app": calls(20, 2)}
-
-
-def after_fault(record):
-    return checked(find_waiting(record, WaitingQuestion(PERIOD, fault_ns=(BEGIN_S + 15) * S)))
-
-
-def over_limit(record, limit_s=0.5, share=1.0):
-    return checked(find_waiting(record, WaitingQuestion(PERIOD, [PERIOD], limit_s, share=share)))
-
-
-def checked(waiting):
-    assert waiting.service in waiting_text(waiting)
-    return waiting
 
 
 def test_retries_are_followed_to_the_last_service():

@@ -4,20 +4,12 @@ from dataclasses import replace
 
 import pytest
 
-from swarmproof.records.hops import HopFigures
 from swarmproof.records.store_activity import StoreActivity
 from swarmproof.report.hops.waiting import TracingObstacle
 from swarmproof.report.topics.waiting import waiting_text
+from tests.report.hops.findings import after_fault, over_limit
 from tests.report.hops.sketches import calls, hop, record_of
-from tests.report.hops.test_waiting import after_fault, over_limit
-
-
-def unix(*, hidden=0, proxied=0, unaccepted=0, active=0, idle=0):
-    """`hidden` and `proxied` connections do not show whether they carry a call."""
-    seen, doubtful = unaccepted + active, hidden + proxied
-    queue = HopFigures(unanswered=seen, unread=unaccepted, unaccepted=unaccepted, ages=[seen], connections=seen + idle)
-    return replace(queue, unix_connections=doubtful, proxied=proxied, uncounted=seen + idle + doubtful)
-
+from tests.report.hops.unix_hops import unix
 
 CALM = {"load>nginx": calls(20, 0.05), "nginx>app": unix(proxied=1)}
 SLOW = {"load>nginx": calls(20, 2), "nginx>app": unix(proxied=40)}

@@ -6,10 +6,10 @@ from swarmproof.records.run.traffic import UNIDENTIFIED
 from swarmproof.report.hops.figures import HopComparison
 from swarmproof.report.topics.hops import hop_map
 from swarmproof.report.topics.waiting import load_period
-from tests.judge.checks.test_evidence import NOW
+from tests.judge.checks.cases.evidence import NOW
+from tests.report.hops.findings import after_fault
+from tests.report.hops.run_contents import contents_of
 from tests.report.hops.sketches import PERIOD, S, calls, hop, record_of
-from tests.report.hops.test_result_line import contents_of
-from tests.report.hops.test_waiting import after_fault
 
 
 def test_the_load_ends_when_no_more_tasks_are_due(tmp_path):

@@ -17,7 +17,7 @@ from swarmproof.records.run.faults import FaultRecord
 from swarmproof.report.topics.clients import clients_text
 from swarmproof.report.topics.losses import losses_by_check
 from swarmproof.report.topics.recovery import recovery_text
-from tests.report.test_summary import killed, passed
+from tests.report.cases.summaries import killed, passed
 
 
 def test_a_migration_is_timed_apart_from_the_restart(tmp_path):

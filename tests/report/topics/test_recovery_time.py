@@ -23,8 +23,8 @@ from swarmproof.report.text.console import answer_lines
 from swarmproof.report.topics.recovery import recovery_time, slowest_recovery
 from tests.judge.outages.simulator.sketch import Sketch
 from tests.judge.outages.simulator.world import checked
+from tests.report.cases.summaries import passed
 from tests.report.made import render_html
-from tests.report.test_summary import passed
 
 pytestmark = pytest.mark.usefixtures("without_details")
 

@@ -11,7 +11,7 @@ from swarmproof.judge.verdict import Verdict
 from swarmproof.records.measurements.latency import FAILED, OK
 from swarmproof.report.pages.run_timeline import run_timeline
 from swarmproof.report.topics.recovery import raised_medians_text
-from tests.report.test_summary import killed, passed, printed
+from tests.report.cases.summaries import killed, passed, printed
 
 
 @pytest.mark.parametrize(("is_spike", "ends_s"), [(True, [10.5, 14.5, 20]), (False, [10.5])])

@@ -4,7 +4,6 @@ import asyncio
 import json
 import socket
 import ssl
-import subprocess
 import time
 from contextlib import suppress
 from pathlib import Path
@@ -17,6 +16,7 @@ from websockets.typing import Origin
 
 from tests.servers.clients import RawClient, http_request, metric
 from tests.servers.websocket_clients import TEXT, RawWebSocket, frame
+from tests.servers.websocket_servers.certificate import make_certificate
 from tests.support.processes import ServerProcess, wait_until
 
 
@@ -168,27 +168,6 @@ def test_cross_origin_is_refused() -> None:
         for origin in (Origin("https://evil.example"), None):
             with pytest.raises(InvalidStatus, match="403"):
                 client(server, origin=origin)
-
-
-# --- TLS
-
-
-def make_certificate(directory: Path) -> tuple[Path, Path]:
-    """A test CA and a server certificate of it for localhost: (ca, certificate with key)."""
-    ca, key, chain = directory / "ca.pem", directory / "ca.key", directory / "server.pem"
-
-    def openssl(*arguments: str) -> None:
-        subprocess.run(["openssl", *arguments], check=True, capture_output=True, cwd=directory, timeout=60)
-
-    new_key = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes")
-    of_a_ca = ("-subj", "/CN=test CA", "-addext", "keyUsage=critical,keyCertSign")  # required from Python 3.13
-    openssl("req", "-x509", *new_key, "-keyout", str(key), "-out", str(ca), *of_a_ca, "-days", "2")
-    openssl("req", *new_key, "-keyout", "server.key", "-out", "server.csr", "-subj", "/CN=localhost")
-    (directory / "names").write_text("subjectAltName=DNS:localhost,IP:127.0.0.1\n")
-    signed_by = ("-CA", str(ca), "-CAkey", str(key), "-CAcreateserial")
-    openssl("x509", "-req", "-in", "server.csr", *signed_by, "-out", "server.crt", "-days", "2", "-extfile", "names")
-    chain.write_text((directory / "server.crt").read_text() + (directory / "server.key").read_text())
-    return ca, chain
 
 
 @pytest.fixture(scope="session")

@@ -10,7 +10,7 @@ from swarmproof.load.startup.script_output import MARK, MAX_BYTES, ScriptOutput
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON
 from swarmproof.report.contents import read_contents
-from tests.supervisor.test_stock_locustfiles import last_run
+from tests.supervisor.latest_runs import last_run
 from tests.support.console import assert_exit
 from tests.support.leftovers import swarmproof
 

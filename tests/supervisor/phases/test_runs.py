@@ -16,7 +16,7 @@ from swarmproof.records.run.phases import BY_HAND, DEADLINE, DECIDED, PHASES, RU
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.targets.runtime.control import ControlError, ask
-from tests.load.scheduling.timing.test_rate_shape import answers
+from tests.load.scheduling.timing.progress import answers
 from tests.supervisor.search.orders import write_plan
 from tests.support.console import assert_exit
 from tests.support.leftovers import Command, swarmproof

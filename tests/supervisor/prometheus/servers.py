@@ -11,7 +11,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import NamedTuple
 
-from tests.end_to_end.test_prometheus import prometheus
+from tests.supervisor.prometheus.programs import prometheus
 from tests.support.certificates import Certificates
 from tests.support.processes import wait_until
 

@@ -17,7 +17,7 @@ from swarmproof.judge.limit_language.limits import read_limit, split_limit
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.supervisor.plan.prometheus_table import PrometheusTable
 from swarmproof.supervisor.prometheus.asking import ask
-from tests.end_to_end.test_prometheus import prometheus
+from tests.supervisor.prometheus.programs import prometheus
 from tests.supervisor.prometheus.servers import Reply, serving
 from tests.support.components import require
 

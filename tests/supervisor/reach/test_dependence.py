@@ -9,9 +9,9 @@ from swarmproof.judge.kinds import NO_FAILOVER
 from swarmproof.judge.traffic.dependence import USE_ALL_NODES, faults_without_failover
 from swarmproof.records.run.traffic import Listener, Traffic
 from swarmproof.records.run_directory import RunDirectory
-from tests.judge.checks.test_deploys import at
-from tests.judge.checks.test_targets import APP, FRONT, OUTSIDE, case_of
-from tests.supervisor.reach.test_runs import kill, run, served, target
+from tests.judge.checks.cases.deploys import at
+from tests.judge.checks.cases.traffic import APP, FRONT, OUTSIDE, case_of
+from tests.supervisor.reach.logged_targets import kill, run, served, target
 
 PEER = "127.0.0.1:3"
 

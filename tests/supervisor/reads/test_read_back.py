@@ -8,7 +8,7 @@ import pytest
 from swarmproof.judge import judge
 from swarmproof.records.histories.operations import read_operations
 from swarmproof.records.run_directory import RUN_JSON
-from tests.end_to_end.test_own_store import SMALL_USER, latest
+from tests.end_to_end.small_user import SMALL_USER, latest
 from tests.support.leftovers import swarmproof
 from tests.users.store import small_store
 

@@ -10,7 +10,7 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.load.rehearsal.journal import PushTimes
 from swarmproof.targets.runtime.sockets.loopback import accepts
 from swarmproof.targets.runtime.sockets.ports import free_ports
-from tests.supervisor.rehearsal.test_try import failed
+from tests.supervisor.rehearsal.problems import failed
 from tests.support.processes import Process, wait_until
 from tests.support.real_runs import real_run
 

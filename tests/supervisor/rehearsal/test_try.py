@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from tests.supervisor.rehearsal import scripts
+from tests.supervisor.rehearsal.problems import failed
 from tests.support.leftovers import Command, await_nothing_left, swarmproof
 from tests.support.processes import wait_until
 
@@ -31,10 +32,6 @@ def try_script(folder: Path, script: str, *arguments: str) -> tuple[int, str]:
 
 def served(folder: Path) -> list[str]:
     return (folder / "served").read_text().split()
-
-
-def failed(output: str) -> set[str]:
-    return set(output.rpartition("failed: ")[2].splitlines()[0].split(", "))
 
 
 @pytest.mark.further

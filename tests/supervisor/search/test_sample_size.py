@@ -9,8 +9,8 @@ from swarmproof.supervisor.search.capacity.goal import Goal
 from swarmproof.supervisor.search.capacity.results import Result
 from swarmproof.supervisor.search.capacity.sample_size import sample_size
 from swarmproof.supervisor.search.capacity.step import Step
-from tests.supervisor.search.test_window import window_of
 from tests.supervisor.search.truth.runs import log_of, open_search, write_plan
+from tests.supervisor.search.windows import window_of
 
 
 @pytest.mark.parametrize(

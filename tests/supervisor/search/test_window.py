@@ -5,23 +5,12 @@ import random
 import pytest
 
 from swarmproof.judge.limit_language.limits import read_limit
-from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyRecorder, LatencyStore
+from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN
 from swarmproof.supervisor.search.capacity.goal import Goal
-from swarmproof.supervisor.search.capacity.window import BACKLOG, SHORTFALL, Window
+from swarmproof.supervisor.search.capacity.window import BACKLOG, SHORTFALL
+from tests.supervisor.search.windows import LENGTH_S, window_of
 
-START_S, LENGTH_S = 1000, 6
 GENEROUS = Goal((read_limit("p99", "< 5s"),))
-
-
-def window_of(requests):
-    """`requests`: name, when it was due and when it ended (from the start), and its outcome."""
-    recorder = LatencyRecorder()
-    for name, due_s, ended_s, outcome in requests:
-        due_ns, ended_ns = (round((START_S + at_s) * 1e9) for at_s in (due_s, ended_s))
-        recorder.record(name, due_ns, due_ns, ended_ns, outcome)
-    store = LatencyStore(start_ns=START_S * 10**9, end_ns=(START_S + LENGTH_S) * 10**9)
-    store.add(recorder.take())
-    return Window(store, START_S + 2, START_S + LENGTH_S, START_S + LENGTH_S)
 
 
 def queue(rate, capacity, name="GET /"):

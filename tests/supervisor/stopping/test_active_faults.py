@@ -11,9 +11,9 @@ import pytest
 from swarmproof.judge import judge
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run.run_info import read_run_info
-from tests.supervisor.phases.test_runs import answers
+from tests.load.scheduling.timing.progress import answers
+from tests.supervisor.latest_runs import latest
 from tests.supervisor.stopping.web_site import served, write_plan
-from tests.supervisor.test_run import latest
 from tests.support.leftovers import Command, swarmproof
 from tests.support.processes import wait_until
 

@@ -14,9 +14,9 @@ from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.phases import RUN_TIME, TERMINATED
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.targets.runtime.ending import handling
-from tests.load.process.test_extension import free_port
+from tests.load.process.clockwork_runs import free_port
+from tests.supervisor.latest_runs import latest
 from tests.supervisor.stopping.web_site import served, write_plan
-from tests.supervisor.test_run import latest
 from tests.support.leftovers import Command, await_nothing_left, swarmproof
 from tests.support.processes import Process, wait_until
 

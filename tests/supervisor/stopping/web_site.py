@@ -3,7 +3,7 @@
 import sys
 from pathlib import Path
 
-from tests.supervisor.test_run import latest
+from tests.supervisor.latest_runs import latest
 
 PLAN = f"""\
 [[target]]

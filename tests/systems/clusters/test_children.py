@@ -14,7 +14,7 @@ from swarmproof.targets.runtime.usage import Descendant
 from tests.support.real_runs import RealRun
 from tests.support.truth.harness import table
 from tests.systems.clusters import parent
-from tests.systems.clusters.test_services import CODES, SCENARIO
+from tests.systems.clusters.scenario import CODES, SCENARIO
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="child processes are read from /proc")
 

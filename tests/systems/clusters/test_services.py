@@ -10,19 +10,10 @@ import pytest
 from tests.support.real_runs import RealRun, count_in
 from tests.support.truth.harness import table
 from tests.systems.clusters import worker
+from tests.systems.clusters.scenario import CODES, SCENARIO
 from tests.systems.clusters.worker import DEGRADES, EXITS, LOOPS, PERIODIC, RETRIES, STUCK
 from tests.systems.compose import images
 
-SCENARIO = """
-from locust import HttpUser, constant, task
-
-class Client(HttpUser):
-    wait_time = constant(0.1)
-
-    @task
-    def get(self):
-        self.client.get("/")
-"""
 #: The clean-up can remove the database first, and the worker would log that as well.
 COPY_LOG_AT_STOP = """
 import shutil
@@ -35,7 +26,6 @@ def copy_log(**_):
     folder = Path(__file__).parent
     shutil.copy(folder / "runs/latest/nodes/worker/log", folder / "at-stop.log")
 """
-CODES = {"valid": 0, "invalid": 1, "unknown": 2}
 
 
 class Case(NamedTuple):

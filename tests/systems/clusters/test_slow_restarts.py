@@ -10,7 +10,7 @@ from swarmproof.core.exit_codes import EXIT_INVALID, EXIT_VALID
 from tests.support.leftovers import swarmproof
 from tests.support.truth.harness import table
 from tests.systems.clusters import worker
-from tests.systems.clusters.test_services import SCENARIO
+from tests.systems.clusters.scenario import SCENARIO
 from tests.systems.clusters.worker import EXITS, LOOPS, RETRIES
 from tests.systems.compose import images as container_images
 from tests.systems.kubernetes import images as pod_images

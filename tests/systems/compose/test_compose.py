@@ -5,7 +5,6 @@ import os
 import signal
 import subprocess
 import sys
-from contextlib import contextmanager
 
 import pytest
 
@@ -13,6 +12,7 @@ from swarmproof.systems.compose.cleanup import labels_for, remove_abandoned
 from swarmproof.systems.compose.engine import find_engine
 from tests.support.processes import wait_until
 from tests.systems.compose.engine import SLOWLY, docker, inventory
+from tests.systems.compose.stacks import LOCUSTFILE, PLAN, SWARMPROOF, everything, ours, running, wait_for_load, write
 
 pytestmark = pytest.mark.containers
 
@@ -51,41 +51,6 @@ services:
     stop_grace_period: 1s
     healthcheck: {test: "true", interval: 2s}
 """
-LOCUSTFILE = """
-from locust import HttpUser, constant, task
-
-class Reader(HttpUser):
-    wait_time = constant(0.1)
-
-    @task
-    def read(self):
-        self.client.get("/", timeout=2)
-"""
-PLAN = """
-[[target]]
-kind = "compose"
-%s
-[load]
-locustfile = "locustfile.py"
-host = "http://{web:8080}"
-users = 2
-run_time = "580s"
-"""
-SWARMPROOF = (sys.executable, "-m", "swarmproof")
-
-
-def write(folder, files):
-    for name, text in files.items():
-        (folder / name).parent.mkdir(exist_ok=True)
-        (folder / name).write_text(text)
-
-
-def everything():
-    return inventory(), sorted(docker("images", "--all", "--format={{.ID}}={{.Repository}}:{{.Tag}}").split())
-
-
-def ours(service):
-    return docker("ps", "-aq", "-f", "label=swarmproof.run", "-f", f"label=com.docker.compose.service={service}")
 
 
 def state(service):
@@ -121,25 +86,6 @@ def real(real_stack):
     before = snapshot()
     yield real_stack
     assert snapshot() == before
-
-
-@contextmanager
-def running(plan, folder):
-    with (folder / "output").open("w") as output:
-        run = subprocess.Popen(
-            [*SWARMPROOF, "run", plan], cwd=folder, stdout=output, stderr=output, start_new_session=True
-        )
-    try:
-        yield run
-    finally:
-        run.terminate()
-        run.wait()
-        print((folder / "output").read_text())
-
-
-def wait_for_load(run, folder):
-    wait_until(lambda: run.poll() is not None or " users " in (folder / "output").read_text(), "the load", **SLOWLY)
-    assert run.poll() is None
 
 
 def command(folder, *words):

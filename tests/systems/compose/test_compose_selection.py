@@ -7,7 +7,7 @@ from swarmproof.supervisor.plan.schema import parse_plan
 from swarmproof.systems.compose.files.isolation import isolate
 from swarmproof.systems.compose.routing import routes_of
 from tests.systems.compose.engine import docker
-from tests.systems.compose.test_compose import LOCUSTFILE, PLAN, everything, ours, running, wait_for_load, write
+from tests.systems.compose.stacks import LOCUSTFILE, PLAN, everything, ours, running, wait_for_load, write
 
 pytestmark = pytest.mark.containers
 

@@ -9,7 +9,7 @@ from swarmproof.records.run.service_kinds import BROKEN_VERSION
 from tests.faults.kinds.deploy_runs import APP, LOCUSTFILE, Run, assert_versions_match, parse_served
 from tests.support.processes import wait_until
 from tests.systems.compose.engine import SLOWLY, docker, inventory
-from tests.systems.compose.test_compose import running
+from tests.systems.compose.stacks import running
 
 pytestmark = [pytest.mark.containers, pytest.mark.usefixtures("nothing_left")]
 

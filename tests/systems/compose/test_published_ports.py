@@ -7,7 +7,7 @@ from contextlib import contextmanager
 import pytest
 
 from tests.systems.compose.engine import docker
-from tests.systems.compose.test_compose import SWARMPROOF, write
+from tests.systems.compose.stacks import SWARMPROOF, write
 
 pytestmark = pytest.mark.containers
 

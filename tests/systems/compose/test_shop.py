@@ -6,13 +6,10 @@ import pytest
 
 from tests.end_to_end.shorter import run_unedited
 from tests.examples.shop_plans import COUNTED_IN_CONTAINERS, EXPLORED_IN_CONTAINERS, IN_CONTAINERS, exit_code_of
+from tests.examples.shop_runs import SHOP, check_counts, check_outcome, run_shop
 from tests.supervisor.search.orders import command
 from tests.systems.compose import images, stand_ins
 from tests.systems.compose.engine import docker
-
-pytest.register_assert_rewrite("tests.examples.shop_runs")
-
-from tests.examples.shop_runs import SHOP, check_counts, check_outcome, run_shop  # noqa: E402
 
 pytestmark = [pytest.mark.containers, pytest.mark.usefixtures("nothing_left")]
 

@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 from tests.systems.compose.engine import docker
-from tests.systems.compose.test_compose import LOCUSTFILE, PLAN, SWARMPROOF, everything, write
+from tests.systems.compose.stacks import LOCUSTFILE, PLAN, SWARMPROOF, everything, write
 
 pytestmark = pytest.mark.containers
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.supervisor.launcher.pods.agent import installation
-from tests.commands.new.test_workers import DESCRIBE
+from tests.commands.new.installation import DESCRIBE
 from tests.support.leftovers import swarmproof
 from tests.systems.compose import stand_ins
 from tests.systems.compose.engine import docker

@@ -15,11 +15,11 @@ from swarmproof.targets.kubernetes_api import ApiError
 from swarmproof.targets.runtime.errors import TargetError
 from tests.support.leftovers import Command
 from tests.support.processes import wait_until
+from tests.systems.kubernetes.cases.plans import BACKEND, created, in_namespace, plan_with
+from tests.systems.kubernetes.cases.pods import created_by
 from tests.systems.kubernetes.cluster import SLOWLY, apply, kubectl, objects
 from tests.systems.kubernetes.target_manifests import listed, named, service, workload, write_kubeconfig
 from tests.systems.kubernetes.target_runs import write_plan
-from tests.systems.kubernetes.test_manifests import BACKEND, created, in_namespace, plan_with
-from tests.systems.kubernetes.test_targets import created_by
 
 OFFICE = "192.0.2.0/24"
 AWS = {

@@ -20,6 +20,7 @@ from tests.support.leftovers import Command, swarmproof
 from tests.support.processes import wait_until
 from tests.support.real_runs import RealRun
 from tests.systems.kubernetes import images
+from tests.systems.kubernetes.cases.order_service import PLAIN, SERVER, manifests
 from tests.systems.kubernetes.cluster import (
     CONTEXT,
     NODE,
@@ -34,7 +35,6 @@ from tests.systems.kubernetes.cluster import (
 pytestmark = pytest.mark.kubernetes
 
 ROLE = images.REPOSITORY / "deploy/kubernetes/fleet-role.yaml"
-SERVER = Path(__file__).with_name("order_server.py")
 TOKEN = "tok-8f3a9c1d7e5b2a64"
 LOCUSTFILE = """
 import hashlib, os
@@ -63,16 +63,6 @@ class Customer(HttpUser):
         order["token"] = os.environ["API_TOKEN"][::-1] + os.environ["REGION"]
         with orders.write() as ref:
             self.client.post(paths.ORDERS, json=order | {"ref": ref})
-"""
-PLAIN = """
-from locust import HttpUser, constant, task
-
-class Visitor(HttpUser):
-    wait_time = constant(0.2)
-
-    @task
-    def look(self):
-        self.client.get("/page", timeout=2)
 """
 
 
@@ -105,20 +95,6 @@ class Fleet:
 
     def await_empty(self) -> None:
         wait_until(lambda: not objects("jobs,pods", self.namespace), "the removal of the Job", **SLOWLY)
-
-
-def manifests(image: str) -> dict:
-    container = {"name": "web", "image": image, "command": ["python3", "-c", SERVER.read_text()]}
-    container["readinessProbe"] = {"tcpSocket": {"port": 8000}, "periodSeconds": 1}
-    labels, named = {"app": "web"}, {"metadata": {"name": "web"}}
-    pod = {"metadata": {"labels": labels}, "spec": {"containers": [container], "terminationGracePeriodSeconds": 1}}
-    deployment = {"selector": {"matchLabels": labels}, "template": pod}
-    service = {"selector": labels, "ports": [{"port": 80, "targetPort": 8000}]}
-    items = [
-        {"apiVersion": "apps/v1", "kind": "Deployment", **named, "spec": deployment},
-        {"apiVersion": "v1", "kind": "Service", **named, "spec": service},
-    ]
-    return {"apiVersion": "v1", "kind": "List", "items": items}
 
 
 @pytest.fixture(scope="module")

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from tests.supervisor.search.orders import command
+from tests.systems.kubernetes.cases.order_service import PLAIN, manifests
 from tests.systems.kubernetes.cluster import CONTEXT, NODE, apply, kubectl, objects
-from tests.systems.kubernetes.test_fleet import PLAIN, manifests
 
 pytestmark = pytest.mark.kubernetes
 

@@ -11,7 +11,7 @@ from swarmproof.records.measurements.latency_recorder import LatencyRecorder
 from swarmproof.records.run.deploys import ROLLOUT, Deploy, InstanceRun, Phase
 from swarmproof.systems.kubernetes.definition import Definition
 from swarmproof.systems.kubernetes.entrances import Entrances
-from tests.judge.checks.test_deploys import START, a_fault, at
+from tests.judge.checks.cases.deploys import START, a_fault, at
 from tests.judge.synthetic import MS, write_run
 from tests.systems.kubernetes.target_manifests import named, service, workload
 from tests.systems.kubernetes.target_runs import BROWSING, checks_of, run, write_plan

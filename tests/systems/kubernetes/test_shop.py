@@ -11,10 +11,7 @@ import pytest
 from tests.end_to_end.shorter import run_unedited
 from tests.examples.shop_plans import exit_code_of
 from tests.systems.kubernetes.cluster import CONTEXT
-
-pytest.register_assert_rewrite("tests.systems.kubernetes.shop")
-
-from tests.systems.kubernetes.shop import PLANS, SHOP, check_counts, is_as_expected, make_images, run_rollout  # noqa: E402
+from tests.systems.kubernetes.shop import PLANS, SHOP, check_counts, is_as_expected, make_images, run_rollout
 
 
 def test_the_fix_only_adds_lines() -> None:

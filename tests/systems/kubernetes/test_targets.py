@@ -19,49 +19,22 @@ from swarmproof.records.run import service_kinds as kinds
 from swarmproof.records.run.faults import read_faults
 from tests.support.console import assert_exit
 from tests.support.leftovers import Command
-from tests.support.processes import ROOT, wait_until
+from tests.support.processes import wait_until
 from tests.support.real_runs import RealRun, count_in
+from tests.systems.kubernetes.cases.pods import ORDERING, PASSWORD, ROLE, cluster_ip, created_by, observed, pods_of
 from tests.systems.kubernetes.cluster import SLOWLY, apply, kubectl, new_namespace, objects, restricted_kubeconfig
 from tests.systems.kubernetes.target_manifests import listed, named, service, workload
-from tests.systems.kubernetes.target_runs import BROWSING, checks_of, faults_of, lines_of, run, write_plan
+from tests.systems.kubernetes.target_runs import BROWSING, checks_of, faults_of, run, write_plan
 
 pytestmark = [pytest.mark.kubernetes, pytest.mark.usefixtures("python_image")]
 
-ROLE = ROOT / "deploy/kubernetes/target-role.yaml"
-PASSWORD = "tr0ub4dor-and-3-horses"
 PATH = {"path": "/", "pathType": "Prefix", "backend": {"service": {"name": "web", "port": {"number": 80}}}}
 RULE = {"host": "shop.example.test", "http": {"paths": [PATH]}}
 INGRESS = named("Ingress", "shop", "networking.k8s.io/v1", spec={"rules": [RULE]})
-ORDERING = """
-from locust import HttpUser, constant, task
-from swarmproof import Ledger
-
-notes = Ledger("notes", read=lambda client: client.get("/notes").text.split(), complete=True)
-
-class Writer(HttpUser):
-    wait_time = constant(0.2)
-
-    @task
-    def write(self):
-        with notes.write() as ref:
-            self.client.post("/notes", data=ref, headers={"Connection": "close"}, timeout=2)
-"""
-
-
-def created_by(output: str) -> str:
-    return re.search(r"swarmproof-[0-9a-f]{10}", output)[0]
 
 
 def await_removal(name: str) -> None:
     wait_until(lambda: not kubectl("get", "namespace", name, "--ignore-not-found"), f"the end of {name}", **SLOWLY)
-
-
-def pods_of(namespace: str, app: str) -> list[dict]:
-    return objects("pods", namespace, f"--selector=app={app}")
-
-
-def observed(folder: Path) -> set[tuple[str, str]]:
-    return {(one["kind"], one["subject"]) for one in lines_of(folder, "observations.jsonl")}
 
 
 @pytest.fixture(scope="module")
@@ -88,10 +61,6 @@ def publish_ingress(namespace: str) -> None:
     """The Service `web` stands in for a controller."""
     status = json.dumps({"status": {"loadBalancer": {"ingress": [{"ip": cluster_ip(namespace, "web")}]}}})
     kubectl("patch", "ingress/shop", "--subresource=status", "--type=merge", "-p", status, namespace=namespace)
-
-
-def cluster_ip(namespace: str, name: str) -> str:
-    return kubectl("get", "service", name, "--output=jsonpath={.spec.clusterIP}", namespace=namespace)
 
 
 @pytest.fixture(scope="module")

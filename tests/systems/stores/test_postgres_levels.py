@@ -12,7 +12,7 @@ from swarmproof.records.histories.events import LIST_APPEND, TRANSACTION, EventL
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.targets.stores.store import NotDone
 from swarmproof.workloads.bank import NAME as BANK
-from tests.systems.stores.test_postgres import Connect, connect, server  # noqa: F401
+from tests.systems.stores.postgres_server import Connect, connect, server  # noqa: F401
 from tests.users.store.small_steps import asked, read_back
 
 CLIENTS = 6

@@ -20,7 +20,7 @@ from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.targets.stores.answering import answer
 from swarmproof.targets.stores.housekeeping import ClusterError, Housekeeper
 from tests.support.processes import wait_until
-from tests.systems.stores.test_redis_urls import MARK, OWNERS, Site, contents, site
+from tests.systems.stores.redis_sites import MARK, OWNERS, Site, contents, site
 
 __all__ = ["site"]
 WRITE = KvRequest(PUT, f"{MARK}/k", "v")

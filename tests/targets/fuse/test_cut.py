@@ -10,16 +10,7 @@ from swarmproof.targets.fuse.disk import Disk, Lost
 from swarmproof.targets.runtime.guard import Guard
 from tests.support.components import require_disks
 from tests.support.processes import wait_until
-
-PAGE = 4096
-
-
-def write(path: Path, content: bytes, *, synced: bool) -> None:
-    with path.open("wb") as file:
-        file.write(content)
-        file.flush()
-        if synced:
-            os.fsync(file.fileno())
+from tests.targets.fuse.pages import PAGE, write
 
 
 def sync_folder(path: Path) -> None:

@@ -10,7 +10,7 @@ import pytest
 
 from swarmproof.targets.fuse.disk import Disk
 from tests.support.components import require
-from tests.targets.fuse.test_cut import PAGE, write
+from tests.targets.fuse.pages import PAGE, write
 
 OLD, NEW, HEADER = b"o" * PAGE, b"n" * PAGE, b"h" * PAGE
 

@@ -1,6 +1,5 @@
 """Responses are the same however the network cuts them; what is none is told, not read."""
 
-from itertools import pairwise
 from typing import Any
 
 import pytest
@@ -8,14 +7,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from swarmproof.client.connections.call import Call
-from swarmproof.users.http.messages.reader import HttpCall, HttpReader
+from swarmproof.users.http.messages.reader import HttpCall
+from tests.users.http.reading import length, read, reader
 
-MOST = 10_000
 BODIES = st.binary(max_size=60) | st.sampled_from([b"\r\n\r\n", b"0\r\n\r\n", b"HTTP/1.1 200 OK\r\n\r\n", b"a\r\n\r"])
-
-
-def length(body: bytes) -> bytes:
-    return b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % len(body) + body
 
 
 def chunked(body: bytes) -> bytes:
@@ -30,24 +25,6 @@ def with_trailer(body: bytes) -> bytes:
 
 def after_a_hint(body: bytes) -> bytes:
     return b"HTTP/1.1 103 Early Hints\r\nLink: </a.css>\r\n\r\n" + length(body)
-
-
-def reader(*calls: Any) -> HttpReader:
-    made = HttpReader(MOST)
-    made.pending = dict(enumerate(calls))
-    return made
-
-
-def read(made: HttpReader, data: bytes, cuts: list[int]) -> list[Any]:
-    answers: list[Any] = []
-    edges = [0, *sorted(cut % (len(data) + 1) for cut in cuts), len(data)]
-    for start, end in pairwise(edges):
-        if start < end:
-            found = made.receive_data(data[start:end])
-            answers += found
-            for _ in range(min(len(found), len(made.pending))):  # as the connection does with each batch
-                made.pending.pop(next(iter(made.pending)))
-    return answers
 
 
 @given(

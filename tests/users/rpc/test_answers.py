@@ -20,10 +20,10 @@ from swarmproof.workloads.ledger.recording.attempts import outcome, writing_atte
 from swarmproof.workloads.ledger.recording.blocks import Block
 from tests.judge.synthetic import write_run
 from tests.load.in_process import in_process
+from tests.users.rpc.guests.ledgers import REF, STATUSES
+from tests.users.rpc.guests.tcp import Guest, violations
 from tests.users.rpc.scripted_server import ScriptedServer
 from tests.users.rpc.seats import GUESTS, Service, receive_until
-from tests.users.rpc.test_contract import Guest, violations
-from tests.users.rpc.test_ledger_clients import REF, STATUSES
 
 on_websocket = pytest.mark.parametrize("server", ["ws"], indirect=True)
 on_tcp = pytest.mark.parametrize("server", ["tcp"], indirect=True)

@@ -12,18 +12,7 @@ from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.measurements.violations import DUPLICATE, PAYLOAD, SHAPE
 from swarmproof.records.run.load_kinds import SETUP_NOT_REPEATED
 from tests.load.in_process import in_process
-
-
-class Guest(JsonRpcUser):
-    abstract = True
-    password = "right"
-
-    def on_connect(self):
-        self.session = self.client.call("login", [self.password])
-
-
-def violations():
-    return [example.kind for example in recorder.violations.examples]
+from tests.users.rpc.guests.tcp import Guest, violations
 
 
 def test_on_connect_precedes_the_requests_of_all_greenlets_on_every_connection(server):

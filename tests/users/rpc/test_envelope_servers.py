@@ -19,7 +19,7 @@ from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.workloads.ledger.readers.read_client import ReadClient
 from tests.load.in_process import in_process
 from tests.support.certificates import make_certificates
-from tests.users.rpc.test_websocket_calls import run_until, violations
+from tests.users.rpc.guests.websocket import run_until, violations
 
 NARROW = Layout("little", "big", frame_len=2, request_id=1, timestamp=4, payload_len=2)
 NARROW_FORMATS = ">H", "<BBBIH"

@@ -12,7 +12,7 @@ from swarmproof.load.tracking.recorder import recorder
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.records.measurements.violations import PAYLOAD, SHAPE
 from tests.load.in_process import in_process
-from tests.users.rpc.test_websocket_calls import answering
+from tests.users.rpc.guests.websocket import answering
 
 RESULTS = [None, 1, True, {"a": 1}, {"a": True}, {"a": 1.0}, {"b": {"c": 1}}, float("nan"), "x" * 70_000]
 REPLIES = [

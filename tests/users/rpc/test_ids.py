@@ -9,8 +9,8 @@ from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.measurements.violations import UNKNOWN_ID
 from swarmproof.records.run.load_kinds import CUT_IDS, UNRETURNED_IDS
 from tests.load.in_process import in_process
+from tests.users.rpc.guests.custom_protocols import Codec, Framed, Messages, on_tcp, on_websocket
 from tests.users.rpc.seats import receive_until, time_out
-from tests.users.rpc.test_custom_protocols import Codec, Framed, Messages, on_tcp, on_websocket
 
 NO_ID = {"id": None, "error": {"code": -32600, "message": "Invalid Request"}}
 

@@ -17,7 +17,7 @@ from swarmproof.protocols.websocket import FIN_TEXT, unmasked_frame
 from swarmproof.records.measurements.violations import PAYLOAD
 from swarmproof.users.rpc.json_rpc_client import JsonRpcSession
 from tests.load.in_process import in_process
-from tests.users.rpc.test_websocket_calls import Guest, answering, violations
+from tests.users.rpc.guests.websocket import Guest, answering, violations
 
 NUMBERS = [2**64, -(2**63) - 1, 10**20, 10**400 + 1, -(10**5000) - 1]
 

@@ -12,13 +12,11 @@ from swarmproof.records.run.invariants import HELD, UNDECIDED, VIOLATED
 from swarmproof.workloads.invariants.invariant import Invariant, evaluate
 from swarmproof.workloads.ledger.readers.read_client import BrokenReader, ReadClient, ReadError
 from swarmproof.workloads.ledger.readers.reader import check_codes
-from swarmproof.workloads.ledger.recording.attempts import Statuses, outcome, writing_attempts
+from swarmproof.workloads.ledger.recording.attempts import outcome, writing_attempts
 from swarmproof.workloads.ledger.recording.blocks import Block
 from tests.load.in_process import in_process
-from tests.users.rpc.test_contract import Guest
-
-REF = "r0123456789"
-STATUSES = Statuses((), (), False, acknowledged_codes={"exists"}, refused_codes={"409"})
+from tests.users.rpc.guests.ledgers import REF, STATUSES
+from tests.users.rpc.guests.tcp import Guest
 
 
 @pytest.mark.further(keep=8)

@@ -9,8 +9,8 @@ import pytest
 from tests.support.certificates import make_certificates
 from tests.support.console import assert_exit
 from tests.support.leftovers import swarmproof
+from tests.users.rpc.guests.custom_protocols import on_tcp, on_websocket
 from tests.users.rpc.scripted_server import ScriptedServer
-from tests.users.rpc.test_custom_protocols import on_tcp, on_websocket
 
 pytestmark = pytest.mark.extended
 

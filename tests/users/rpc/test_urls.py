@@ -18,8 +18,8 @@ from swarmproof.records.run.load_kinds import REFUSED_CERTIFICATE
 from swarmproof.workloads.ledger.readers.read_client import ReadClient
 from tests.load.in_process import in_process
 from tests.support.certificates import make_certificates
+from tests.users.rpc.guests.custom_protocols import Framed, on_tcp
 from tests.users.rpc.scripted_server import ScriptedServer
-from tests.users.rpc.test_custom_protocols import Framed, on_tcp
 
 
 @pytest.fixture(scope="module")

@@ -28,8 +28,8 @@ from swarmproof.workloads.ledger.recording.write import Write, Writer
 from tests.judge.synthetic import write_run
 from tests.load.in_process import Told, in_process
 from tests.locustfiles.runs import free_port
-from tests.users.rpc.test_contract import Guest
-from tests.users.rpc.test_ledger_clients import REF, STATUSES
+from tests.users.rpc.guests.ledgers import REF, STATUSES
+from tests.users.rpc.guests.tcp import Guest
 
 pytestmark = pytest.mark.parametrize("server", ["ws"], indirect=True)
 

@@ -1,60 +1,22 @@
 """WebSocketRpcUser and WebSocketToolsUser against servers with other methods than the reference servers'."""
 
-import contextlib
-import json
 import time
 
-import gevent
 import pytest
-from websockets.exceptions import ConnectionClosed
 
 from swarmproof import Answer, F00DUser, WebSocketEchoUser, WebSocketRpcUser, WebSocketToolsUser
 from swarmproof.load.scheduling.timing.departures import departures_of_this_thread
-from swarmproof.load.tracking.recorder import recorder
 from swarmproof.locustfiles.websocket_rpc import WebSocketRpc
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.records.measurements.violations import PAYLOAD, SHAPE
 from swarmproof.users.websocket.rpc import WebSocketRpcClient
 from swarmproof.workloads.ledger.readers.read_client import ReadClient
 from tests.load.in_process import in_process
-from tests.users.websocket_users.test_websocket_peers import echo, serving
+from tests.users.rpc.guests.websocket import Guest, answering, run_until, violations
+from tests.users.websocket_users.peers import echo, serving
 
 NOT_FOUND = {"code": -32601, "message": "Method not found", "data": None}
 on_websocket = pytest.mark.parametrize("server", ["ws"], indirect=True)
-
-
-def violations():
-    return sorted(kind for kind, _ in recorder.violations.counts.elements())
-
-
-def run_until(user, condition):
-    life = gevent.spawn(user.run)
-    try:
-        with gevent.Timeout(30):
-            while not condition():
-                gevent.sleep(0.005)
-    finally:
-        life.kill()
-
-
-def answering(replies):
-    def handle(connection):
-        with contextlib.suppress(ConnectionClosed):
-            for text in connection:
-                for reply in replies(json.loads(text)):
-                    connection.send(json.dumps(reply))
-
-    return serving(handle)
-
-
-class Guest(WebSocketRpcUser):
-    abstract = True
-
-    def on_connect(self):
-        self.client.call("login", ["right"])
-
-    def on_push(self, name, payload):
-        return name
 
 
 @on_websocket

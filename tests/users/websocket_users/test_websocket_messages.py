@@ -2,7 +2,6 @@
 
 import json
 import time
-from collections.abc import Iterator
 from typing import Any
 
 import gevent
@@ -19,33 +18,9 @@ from swarmproof.records.measurements.violations import PAYLOAD
 from tests.documents import ticker_server
 from tests.documents.ticker_server import TRADES
 from tests.load.in_process import in_process
+from tests.users.websocket_users.ticker import Subscriber, TickerUser, host, server
 
-
-class TickerUser(WebSocketMessagesUser):
-    abstract = True
-
-    def encode(self, request_id: int, message: Any) -> str:
-        return json.dumps({"id": request_id, **message})
-
-    def reply_to(self, received: str | bytes) -> Any:
-        return json.loads(received).get("id")
-
-    def check(self, sent: Any, received: str | bytes) -> str:
-        if sent is None:
-            return "" if "trade" in json.loads(received) or "subscribed" in json.loads(received) else "no trade"
-        return "" if json.loads(received)["price"] == 42 else "another price"
-
-
-class Subscriber(TickerUser):
-    abstract = True
-    subscriptions = ({"op": "subscribe", "channel": "trades"},)
-
-    def name_of(self, received: str | bytes) -> str:
-        return "trade" if "trade" in json.loads(received) else "subscribed"
-
-    def sent_at(self, received: str | bytes) -> float | None:
-        at: float | None = json.loads(received).get("at")
-        return at
+__all__ = ["server"]  # a fixture
 
 
 class InOrder(WebSocketMessagesUser):
@@ -56,17 +31,6 @@ class InOrder(WebSocketMessagesUser):
 
     def encode(self, request_id: int, message: Any) -> str:
         return json.dumps({"id": 0, "op": "price", "wrong": message})
-
-
-@pytest.fixture
-def server() -> Iterator[Server]:
-    server = ticker_server.start()
-    yield server
-    server.shutdown()
-
-
-def host(server: Server) -> str:
-    return f"ws://127.0.0.1:{server.socket.getsockname()[1]}"
 
 
 def test_each_answer_goes_to_its_request(server: Server) -> None:

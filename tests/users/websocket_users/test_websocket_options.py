@@ -23,7 +23,7 @@ from swarmproof.users.websocket.tools import WebSocketToolsUser, read_token
 from tests.load.in_process import Told, in_process
 from tests.locustfiles.runs import run_locust
 from tests.support.processes import ServerProcess
-from tests.users.websocket_users.test_websocket_peers import answer_tool_calls, echo, serving
+from tests.users.websocket_users.peers import answer_tool_calls, echo, serving
 
 DEADLINE_S = 30.0
 

@@ -14,7 +14,7 @@ from tests.load.in_process import in_process
 from tests.locustfiles.runs import run_locust
 from tests.servers.clients import http_request, metric
 from tests.support.processes import ServerProcess
-from tests.users.websocket_users.test_websocket_peers import serving
+from tests.users.websocket_users.peers import serving
 
 
 @pytest.fixture(autouse=True)

@@ -11,7 +11,7 @@ from swarmproof.users.websocket.security import OTHER_REASON, WebSocketSecurityU
 from tests.load.in_process import in_process
 from tests.locustfiles.runs import run_locust
 from tests.support.processes import ServerProcess
-from tests.users.websocket_users.test_websocket_peers import echo, serving
+from tests.users.websocket_users.peers import echo, serving
 
 
 def refuse(reason: str) -> str:

@@ -18,7 +18,7 @@ from swarmproof.supervisor.plan.schema import parse_plan
 from swarmproof.supervisor.resolved import ResolvedPlan
 from tests.support.real_runs import RealRun
 from tests.workloads.ledger.bookings import GUEST, logged, plan, script
-from tests.workloads.test_ledger_checker import Shop
+from tests.workloads.shop_history import Shop
 
 LATE_WRITER = """
 class Reader(HttpUser):

@@ -15,7 +15,7 @@ from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.support.processes import wait_until
 from tests.support.real_runs import RealRun
 from tests.workloads.ledger.bookings import GUEST, SERVER, logged, plan, script
-from tests.workloads.test_ledger_checker import Shop
+from tests.workloads.shop_history import Shop
 
 SEEDS = """
 @setup

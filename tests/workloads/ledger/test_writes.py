@@ -10,7 +10,7 @@ import pytest
 
 from tests.workloads.ledger import write_cases
 from tests.workloads.ledger.write_cases import ALL, CASES, LOCUST
-from tests.workloads.test_ledger_checker import Shop
+from tests.workloads.shop_history import Shop
 
 
 @pytest.fixture(scope="module")

@@ -26,8 +26,8 @@ from swarmproof.report.ledgers import delay_series
 from swarmproof.supervisor.phases.rules import LoadState, decide
 from swarmproof.workloads.ledger.readers import delays, reading
 from swarmproof.workloads.ledger.readers.read_writes import Write
-from tests.workloads.reading.test_reader import reader_with
-from tests.workloads.test_ledger_checker import Shop
+from tests.workloads.reading.readers import reader_with
+from tests.workloads.shop_history import Shop
 
 S = 10**9
 PAUSE = FaultRecord(1, "pause", "worker", requested_ns=10 * S, effect_ns=10 * S, healed_ns=20 * S, took_effect=True)

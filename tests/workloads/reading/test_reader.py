@@ -20,21 +20,11 @@ from swarmproof.workloads.ledger.readers.read_client import BrokenReader, ReadEr
 from swarmproof.workloads.ledger.readers.read_pages import Sample, suspected_truncation
 from swarmproof.workloads.ledger.readers.read_series import ReadSeries
 from swarmproof.workloads.ledger.readers.read_writes import Write, histories_of
-from swarmproof.workloads.ledger.readers.reader import Reader, Snapshot, unwritten_key
+from swarmproof.workloads.ledger.readers.reader import Snapshot, unwritten_key
+from tests.workloads.reading.readers import SECOND, reader_with
 
-SECOND = 10**9
 WRITES = [Write(f"r{number:03}", None, "ok", number * SECOND) for number in range(120)]
 REFS = [write.ref for write in WRITES]
-
-
-def reader_with(url=None, **given):
-    fields = dict.fromkeys(("read", "lookup", "login", "host", "within_s", "follows", "driver", "complete")) | given
-    fields |= {"readers": {name: given[name] for name in given.keys() & {"read", "lookup"}}, "has_values": False}
-    fields |= {"user": None, "harmless": (), "acknowledged_codes": set(), "refused_codes": set()}
-    return Reader(
-        SimpleNamespace(name="orders", **fields),
-        SimpleNamespace(host=url, user_classes=[], stats=SimpleNamespace(entries={})),
-    )
 
 
 def test_list_keeps_repetitions_and_ignores_foreign_rows():

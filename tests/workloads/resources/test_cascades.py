@@ -17,7 +17,7 @@ from swarmproof.workloads.resources.fields import Field
 from swarmproof.workloads.resources.observing import observer, traffic
 from swarmproof.workloads.resources.routes import Routes
 from tests.support.truth.renaming import Renaming
-from tests.workloads.ledger.values.test_model import Story
+from tests.workloads.ledger.values.stories import Story
 
 PARENTS = {"orgs": None, "tags": None, "folders": "orgs", "notes": "folders"}
 TURNS = 300

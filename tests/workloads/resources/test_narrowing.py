@@ -8,7 +8,7 @@ from swarmproof.workloads.ledger.checking.checker import assess_ledgers
 from swarmproof.workloads.ledger.checking.old_untracked import untracked
 from swarmproof.workloads.ledger.checking.resource_history import narrow
 from swarmproof.workloads.ledger.history import ledgers_in
-from tests.workloads.ledger.values.test_model import KINDS, Story
+from tests.workloads.ledger.values.stories import KINDS, Story
 
 
 def edited_and_deleted(collection):

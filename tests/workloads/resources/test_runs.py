@@ -18,7 +18,7 @@ from swarmproof.workloads.ledger.checking.resource_checks import MAX_LEFT_BEHIND
 from tests.support.processes import Process
 from tests.support.truth.expected import check_named
 from tests.support.truth.locust_runs import DEADLINE_S, load, post
-from tests.workloads.ledger.values.test_runs import counts
+from tests.workloads.ledger.values.verdict_counts import counts
 from tests.workloads.resources.cases import CASES, CORE, ROUNDS, SECRET, USERS
 
 pytestmark = [pytest.mark.further, pytest.mark.timeout(600)]  # all cases together take 90 s of CPU time

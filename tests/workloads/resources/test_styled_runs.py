@@ -12,9 +12,9 @@ from swarmproof.report.summary import summary_of
 from tests.support.real_runs import RealRun
 from tests.support.truth.expected import check_named
 from tests.support.truth.locust_runs import post
-from tests.workloads.ledger.values.test_runs import counts
+from tests.workloads.ledger.values.verdict_counts import counts
+from tests.workloads.resources.styled_runs import application
 from tests.workloads.resources.styles import PLACES, RACED, SECRET, USERS, way_of
-from tests.workloads.resources.test_styles import application
 
 pytestmark = pytest.mark.extended
 

@@ -1,9 +1,7 @@
 """The proof of each style of API."""
 
 import json
-import sys
-from contextlib import closing, contextmanager
-from pathlib import Path
+from contextlib import contextmanager
 
 import pytest
 import requests
@@ -14,17 +12,9 @@ from swarmproof.workloads.resources.listing import prove_list
 from swarmproof.workloads.resources.own_objects import Objects
 from swarmproof.workloads.resources.proof import prove_resource
 from swarmproof.workloads.resources.routes import Routes
-from tests.support.processes import Process
 from tests.support.truth.locust_runs import post
+from tests.workloads.resources.styled_runs import application
 from tests.workloads.resources.styles import PLACES, arguments
-
-HERE = Path(__file__).parent
-
-
-@contextmanager
-def application():
-    with closing(Process([sys.executable, str(HERE / "styled_application.py")])) as server:
-        yield f"http://127.0.0.1:{int(server.read_line())}"
 
 
 @pytest.fixture(scope="module")

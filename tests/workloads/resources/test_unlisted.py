@@ -7,8 +7,8 @@ import pytest
 
 from tests.support.real_runs import real_run
 from tests.support.truth.locust_runs import post
-from tests.workloads.ledger.values.test_runs import counts
-from tests.workloads.resources.test_styles import application
+from tests.workloads.ledger.values.verdict_counts import counts
+from tests.workloads.resources.styled_runs import application
 
 pytestmark = pytest.mark.extended
 

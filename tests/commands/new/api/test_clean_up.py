@@ -1,6 +1,5 @@
 """What a generated load says about lost edits and remaining objects, compared with the application's table."""
 
-import json
 import os
 import re
 import signal
@@ -16,22 +15,13 @@ import pytest
 from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.core.exit_codes import EXIT_TERMINATED, EXIT_UNKNOWN
 from tests.commands.new.api.application import PREFIX, description
-from tests.commands.new.api.test_command import FOLDERS, declared, new_api, run_briefly, skip_warm_up, undeleted
+from tests.commands.new.api.generated import FOLDERS, declared, new_api, run_briefly, skip_warm_up, undeleted
+from tests.commands.new.api.lost_edits import lose_edits, verdict_in
 from tests.commands.new.elsewhere import DEADLINE_S
 
 EXTENDED = pytest.mark.extended
 RUN = ("swarmproof", "run", "plan.toml")
 LOCUST = ("locust", "--headless")
-
-
-def lose_edits(app, how) -> None:
-    def intercept(method, path, sent):
-        if method == "PATCH" and how == "ignored":
-            sent.pop("body", None)
-        elif method == "PATCH":
-            sent.setdefault("body", "")
-
-    app.description, app.intercept = description(FOLDERS), intercept
 
 
 def test_objects_that_need_their_current_etag_are_deleted(app, tmp_path) -> None:
@@ -47,11 +37,6 @@ def test_objects_that_need_their_current_etag_are_deleted(app, tmp_path) -> None
         new_api(app, tmp_path)
     assert app.counts["/folders/"]
     assert app.objects == before
-
-
-def verdict_in(folder):
-    (path,) = folder.rglob("verdict.json")
-    return json.loads(path.read_text())
 
 
 def warned(output):

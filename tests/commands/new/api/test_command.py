@@ -4,7 +4,6 @@ import ast
 import json
 import os
 import pty
-import re
 import shlex
 import signal
 import socket
@@ -15,7 +14,6 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.commands.new.api.command import Options, write_api
 from swarmproof.commands.new.api.session import Login, OwnSession
 from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INTERRUPTED, EXIT_TERMINATED
@@ -27,55 +25,24 @@ from swarmproof.workloads.resources.endpoint import Request
 from swarmproof.workloads.resources.routes import Routes
 from tests.commands.new.api import application
 from tests.commands.new.api.application import PREFIX, description, resource
+from tests.commands.new.api.generated import (
+    FOLDERS,
+    INSTALLED_ONLY,
+    LOGIN,
+    NEW_API,
+    SECRET,
+    declared,
+    has_served,
+    new_api,
+    run_briefly,
+    skip_warm_up,
+    undeleted,
+)
 from tests.commands.new.elsewhere import DEADLINE_S, run
 from tests.support.console import assert_exit
 from tests.support.real_runs import real_run
 
-SECRET = "k9Qw7ZpX2mVb4TnR"
-LOGIN = f"Authorization: Bearer {SECRET}"
 THEIRS = {"id": 1, "number": 1, "title": "theirs", "body": ""}
-FOLDERS = resource("/folders/", "/folders/{id}/")
-INSTALLED_ONLY = {"PYTHONPATH": ""}
-NEW_API = (sys.executable, "-m", "swarmproof", "new", "api")
-
-
-def new_api(source, folder, **given):
-    source = f"{source.url}/openapi.json" if hasattr(source, "url") else str(source)
-    write_api(Options(source, folder, **{"is_allowed": True} | given))
-
-
-def declared(folder: Path) -> dict[str, dict[str, str]]:
-    """The arguments of each resource of the locustfile, as source."""
-    return {
-        line.targets[0].id: {"item": line.value.args[0].value}
-        | {k.arg: ast.unparse(k.value) for k in line.value.keywords}
-        for line in ast.parse((folder / "locustfile.py").read_text()).body
-        if isinstance(line, ast.Assign) and ast.unparse(line.value).startswith("api.resource(")
-    }
-
-
-def undeleted(output: str) -> list[str]:
-    """The paths in the first such warning."""
-    return re.findall(rf"{PREFIX}(\S+)", output.partition("could not be deleted")[2].partition("\n")[0])
-
-
-def skip_warm_up(folder: Path) -> None:
-    plan = folder / "plan.toml"
-    plan.write_text(re.sub(r"(warm_up|spawn_rate) = .*\n", "", plan.read_text()))
-
-
-def has_served(app, requests: int = 300):
-    """Return a condition that holds after so many further requests."""
-    wanted = len(app.requests) + requests
-    return lambda: len(app.requests) >= wanted
-
-
-def run_briefly(folder: Path, *arguments: str, races=False, until=None):
-    script = folder / "locustfile.py"
-    text = script.read_text().replace("races=True", f"races={races}")
-    script.write_text(re.sub(r"between\(.*\)", "between(0.02, 0.05)", text))
-    skip_warm_up(folder)
-    return real_run(folder, "plan.toml", *arguments, users=4, rate=None, until=until, env=INSTALLED_ONLY)
 
 
 def test_parents_references_ids_and_refusals(app, other, tmp_path, capsys) -> None:

@@ -13,7 +13,7 @@ from swarmproof.workloads.resources import media
 from swarmproof.workloads.resources.endpoint import Pages
 from swarmproof.workloads.resources.fields import Field
 from swarmproof.workloads.resources.templates import TEXT, UUID, Placeholder, fill
-from tests.commands.new.api.test_description import builder, requiring
+from tests.commands.new.api.bodies import builder, requiring
 
 STRING, INTEGER, NUMBER = {"type": "string"}, {"type": "integer"}, {"type": "number"}
 NOTE = requiring(title=STRING)

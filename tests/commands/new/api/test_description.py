@@ -16,6 +16,7 @@ from swarmproof.commands.new.api.skips import SkipKind
 from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.workloads.resources import templates
 from tests.commands.new.api.application import TEXT, body, description, resource
+from tests.commands.new.api.bodies import builder, requiring
 
 HEAD = "openapi: 3.0.0\npaths: {/a: {}}\n"
 NOTES = """\
@@ -41,14 +42,6 @@ paths:
 
 def candidates(paths, **more):
     return find_candidates(Description(description(paths) | more))
-
-
-def builder(schema, **document):
-    return BodyBuilder(Description({"paths": {}, **document}), schema, lambda _: None)
-
-
-def requiring(**properties):
-    return {"required": list(properties), "properties": properties}
 
 
 def read_all(document):

@@ -6,7 +6,7 @@ import pytest
 
 from swarmproof.commands.new.protocol import NewFilesError
 from tests.commands.new.api.application import PREFIX, description, resource
-from tests.commands.new.api.test_command import declared, new_api
+from tests.commands.new.api.generated import declared, new_api
 
 ENUM = {"type": "string", "enum": ["en", "de"]}
 EN, DE = {"id": 7, "language": "en", "title": "theirs"}, {"id": 8, "language": "de", "title": "theirs"}

@@ -13,7 +13,7 @@ from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INTERRUPTED
 from tests.commands.new.api.application import TEXT, Application, body
 from tests.commands.new.api.conftest import serving
-from tests.commands.new.api.test_command import NEW_API, declared, new_api
+from tests.commands.new.api.generated import NEW_API, declared, new_api
 from tests.commands.new.elsewhere import DEADLINE_S
 from tests.support.real_runs import real_run
 

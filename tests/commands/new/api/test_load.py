@@ -16,8 +16,8 @@ from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
 from tests.commands.new.api import application
 from tests.commands.new.api.application import Handler, description
-from tests.commands.new.api.test_clean_up import verdict_in
-from tests.commands.new.api.test_command import FOLDERS, declared, has_served, new_api, run_briefly
+from tests.commands.new.api.generated import FOLDERS, declared, has_served, new_api, run_briefly
+from tests.commands.new.api.lost_edits import verdict_in
 
 
 @pytest.mark.extended

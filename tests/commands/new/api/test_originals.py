@@ -9,7 +9,7 @@ import pytest
 from swarmproof.commands.new.api import originals
 from swarmproof.commands.new.protocol import NewFilesError
 from tests.commands.new.api.application import PREFIX, description, resource
-from tests.commands.new.api.test_command import declared, new_api
+from tests.commands.new.api.generated import declared, new_api
 
 MINE = {"id": "me", "title": "real draft", "body": "real text"}
 

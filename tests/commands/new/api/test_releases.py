@@ -6,8 +6,8 @@ import pytest
 
 from swarmproof.core.exit_codes import EXIT_UNKNOWN
 from tests.commands.new.api.application import PREFIX, description
-from tests.commands.new.api.test_clean_up import lose_edits, verdict_in
-from tests.commands.new.api.test_command import FOLDERS, LOGIN, declared, new_api, run_briefly
+from tests.commands.new.api.generated import FOLDERS, LOGIN, declared, new_api, run_briefly
+from tests.commands.new.api.lost_edits import lose_edits, verdict_in
 
 pytestmark = pytest.mark.extended
 

@@ -11,9 +11,9 @@ import pytest
 from swarmproof.commands.new.protocol import NewFilesError
 from tests.commands.new.api.application import body, description, resource
 from tests.commands.new.api.conftest import serving
+from tests.commands.new.api.generated import FOLDERS, LOGIN, SECRET, declared, has_served, new_api, run_briefly
+from tests.commands.new.api.lost_edits import verdict_in
 from tests.commands.new.api.styles import TEXT, Library
-from tests.commands.new.api.test_clean_up import verdict_in
-from tests.commands.new.api.test_command import FOLDERS, LOGIN, SECRET, declared, has_served, new_api, run_briefly
 from tests.commands.new.elsewhere import run
 
 #: With a part of the declaration that each needs.

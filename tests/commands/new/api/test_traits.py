@@ -13,14 +13,14 @@ from swarmproof.commands.cli import app as cli
 from swarmproof.commands.new.protocol import NewFilesError
 from tests.commands.new.api.application import description, resource
 from tests.commands.new.api.conftest import serving
-from tests.commands.new.api.test_clean_up import verdict_in
-from tests.commands.new.api.test_command import FOLDERS, declared, new_api, run_briefly
-from tests.commands.new.api.test_skips import found
+from tests.commands.new.api.discovery import found
+from tests.commands.new.api.generated import FOLDERS, declared, new_api, run_briefly
+from tests.commands.new.api.lost_edits import verdict_in
 from tests.commands.new.api.traits import FORMS, PREFIX, Collections, Traits, combinations
 from tests.commands.new.elsewhere import run
 from tests.support.truth.expected import check_named
 from tests.support.truth.locust_runs import load
-from tests.workloads.ledger.values.test_runs import counts
+from tests.workloads.ledger.values.verdict_counts import counts
 
 BY_HAND = {
     "posts": (Traits("rendered", "trash", status=202, has_copies=True), "valid"),

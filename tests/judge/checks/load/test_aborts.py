@@ -5,7 +5,7 @@ import pytest
 from swarmproof.judge.checks.accounting import Accounting
 from swarmproof.judge.checks.load.early_ends import observations_of_load
 from swarmproof.records.measurements.evidence import ITERATIONS_DONE, QUITS
-from tests.judge.outages.test_impact import Load, between
+from tests.judge.outages.cases.curves import Load, between
 
 ABORTED, FINISHED = [("aborted load", "unknown")], [("early end", "noted")]
 

@@ -7,7 +7,7 @@ from swarmproof.judge.checks.load import check as load_check
 from swarmproof.judge.judging import verdict_of
 from swarmproof.judge.kinds import COUNTS_DIFFER
 from swarmproof.records.measurements.evidence import Place
-from tests.judge.outages.test_reconnects import CALL, Session
+from tests.judge.outages.cases.sessions import CALL, Session
 
 
 def counts(control=(), recorded=(), ended=1):

@@ -14,9 +14,9 @@ from swarmproof.judge.checks.load import check as load_check
 from swarmproof.judge.judging import verdict_of
 from swarmproof.records.measurements.latency import FAILED
 from swarmproof.records.measurements.load_account import BETWEEN_TASKS
+from tests.judge.outages.cases.curves import Load, between
+from tests.judge.outages.cases.sessions import CALL, DIAL, TICK, Session
 from tests.judge.outages.simulator.crowd import Crowd
-from tests.judge.outages.test_impact import Load, between
-from tests.judge.outages.test_reconnects import CALL, DIAL, TICK, Session
 
 
 def kinds(case):

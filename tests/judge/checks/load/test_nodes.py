@@ -18,7 +18,7 @@ from swarmproof.report.contents import Contents
 from swarmproof.report.topics.clients import clients_text
 from swarmproof.report.topics.load_account import account_tables
 from swarmproof.report.topics.recovery import recovery_text
-from tests.judge.outages.test_reconnects import CALL, DIAL, Session
+from tests.judge.outages.cases.sessions import CALL, DIAL, Session
 
 BOUND = {"n1": "127.0.0.1:1", "n2": "0.0.0.0:2", "n3": "[::]:3"}
 DIALLED = {"n1": "localhost:1", "n2": "127.0.0.1:2", "n3": "127.0.0.1:3"}

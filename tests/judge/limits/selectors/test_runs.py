@@ -1,19 +1,16 @@
 """The figures of each selector, compared with a server's log."""
 
-import json
-import math
 from collections import defaultdict
-from pathlib import Path
 
 import pytest
 
 from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.targets.runtime.sockets.loopback import accepts
 from swarmproof.targets.runtime.sockets.ports import free_ports
+from tests.judge.limits.selectors.server_log import ROUNDING, SERVER, USERS, lines_of, percentile, results_of
 from tests.support.processes import wait_until
 from tests.support.real_runs import RealRun
 
-SERVER, USERS = Path(__file__).parent / "server.py", Path(__file__).parent / "users.py"
 CLASSES = ("Browser", "Slow", "Shopper", "Traveller", "Visitor")
 #: Selector -> the class and task that the server logs for it.
 TASKS = {
@@ -26,8 +23,6 @@ TASKS = {
 }
 FIGURES = {"count": "> 0", "fail_ratio": "< 99%", "p50": "< 60s", "p90": "< 60s", "max": "< 60s"}
 PERCENTS = {"p50": 50, "p90": 90, "max": 100}
-#: Histograms have three digits.
-ROUNDING = 1.002
 
 
 def run_users(run, *arguments, **options):
@@ -35,18 +30,6 @@ def run_users(run, *arguments, **options):
     run.python(str(SERVER), str(port), "server.log")
     wait_until(lambda: accepts("127.0.0.1", port), "the server")
     run.start(USERS, f"--host=http://127.0.0.1:{port}", *arguments, rate=None, **options)
-
-
-def lines_of(path):
-    return [json.loads(line) for line in path.read_text().splitlines()]
-
-
-def percentile(values, percent):
-    return sorted(values)[math.ceil(len(values) * percent / 100) - 1]
-
-
-def results_of(result):
-    return {row["limit"].rpartition("} ")[0] + "}": row for row in result.check("thresholds")["evidence"]["results"]}
 
 
 @pytest.mark.parametrize(

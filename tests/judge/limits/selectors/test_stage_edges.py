@@ -14,9 +14,9 @@ from swarmproof.records.rates import parse_stages
 from swarmproof.report.contents import read_contents
 from swarmproof.targets.runtime.sockets.loopback import accepts
 from swarmproof.targets.runtime.sockets.ports import free_ports
-from tests.judge.limits.selectors.test_records import ZERO, steady
-from tests.judge.limits.selectors.test_runs import SERVER, lines_of, percentile, results_of
-from tests.judge.limits.selectors.test_stages import THREE, group, judged, staged_case
+from tests.judge.limits.selectors.given_requests import ZERO, steady
+from tests.judge.limits.selectors.server_log import SERVER, lines_of, percentile, results_of
+from tests.judge.limits.selectors.stages import THREE, group, judged, staged_case
 from tests.judge.synthetic import S
 from tests.support.processes import wait_until
 from tests.support.real_runs import RealRun

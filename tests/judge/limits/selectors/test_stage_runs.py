@@ -11,7 +11,7 @@ from swarmproof.report.contents import read_contents
 from swarmproof.targets.runtime.sockets.loopback import accepts
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.web.panels import VERDICT
-from tests.judge.limits.selectors.test_runs import ROUNDING, SERVER, lines_of, percentile, results_of
+from tests.judge.limits.selectors.server_log import ROUNDING, SERVER, lines_of, percentile, results_of
 from tests.support.processes import wait_until
 from tests.support.real_runs import RealRun
 

@@ -3,39 +3,19 @@
 import pytest
 
 from swarmproof.judge import kinds
-from swarmproof.judge.case import Case
 from swarmproof.judge.checks.delivery.schedules import observations_of_schedules
 from swarmproof.judge.checks.delivery.undelivered import empty_arrivals
 from swarmproof.judge.checks.performance import thresholds
-from swarmproof.judge.history import read_history
-from swarmproof.judge.limit_language.limits import split_limits
 from swarmproof.judge.limit_language.statistics import statistic_named
 from swarmproof.records.breakdown.table import breakdown_of
 from swarmproof.records.loads.resolution import DeclaredClass, LoadOptions, resolve
-from swarmproof.records.measurements.histogram import GrowingHistogram
 from swarmproof.records.measurements.latency import OK
 from swarmproof.records.measurements.load_account import EndCause, UserEnd
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.report.comparison.figures import whole_figure
-from tests.judge.limits.selectors.test_records import ZERO, case_of, delta_of, steady, task
+from tests.judge.limits.selectors.given_requests import ZERO, delta_of, steady, task
+from tests.judge.limits.selectors.undelivered import FIRST_S, PERIOD, QUICK, cut, row_of, run_of
 from tests.judge.synthetic import S
-
-FIRST_S = ZERO // S
-PERIOD = LoadInfo(start_ns=ZERO, end_ns=ZERO + 10 * S)
-
-
-def run_of(limit, delta, load=PERIOD, tolerate=(), users=None):
-    """`users` maps each class to its users in each second."""
-    case = case_of(limit, delta)
-    for name, counts in (users or {"A": [8] * 10}).items():
-        by_second = {FIRST_S + at_s: [count, count] for at_s, count in enumerate(counts)}
-        case.latency.evidence.load.add({name: {"started": 1, "users": by_second}})
-    facts = {"thresholds": split_limits(limit), "load": load.to_json(), "tolerate": list(tolerate)}
-    return Case(read_history(()), latency=case.latency, facts=facts)
-
-
-def row_of(case):
-    return thresholds.assess(case).evidence["results"][0]
 
 
 @pytest.mark.parametrize(
@@ -63,15 +43,6 @@ def test_so_does_that_of_tasks_which_end_after_their_requests():
     assert row_of(case)["measured"] == pytest.approx(10)
 
 
-def cut(name, count, after_s):
-    waits = GrowingHistogram()
-    for _ in range(count):
-        waits.add(round(after_s * 1e6))
-    row = task("A", name, 9, [0, 0, 0, count])
-    return [*row[:6], waits.pack(), False]
-
-
-QUICK = task("A", "A.export", 1, [400, 0, 0, 0], 500)
 TASKS = {
     "hung": ([QUICK, cut("A.export", 8, 8)], None),
     "merely cut": ([QUICK, cut("A.export", 8, 0.9)], True),

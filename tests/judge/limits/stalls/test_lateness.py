@@ -14,7 +14,7 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.comparison.gate import judge_changes, read_change
 from swarmproof.report.contents import read_contents
 from swarmproof.report.topics.generator import lateness_text
-from tests.judge.limits.stalls.test_simulated import Stalling, held
+from tests.judge.limits.stalls.simulation import Stalling, held
 
 
 class Late(Stalling):

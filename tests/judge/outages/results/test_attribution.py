@@ -12,10 +12,10 @@ from swarmproof.judge.outages.recovery import Imprecision, length_text, recovery
 from swarmproof.judge.outages.recovery_times import attributed, for_clients, recovery_from
 from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES
 from swarmproof.records.run.run_info import Absence, RunInfo
+from tests.judge.outages.cases.targets import target
 from tests.judge.outages.results.cases import BRIEF, NEVER, START_S, fault, incident, ns, slowdown
 from tests.judge.outages.simulator.scenario import READ, WRITE
 from tests.judge.outages.stated import outage_in
-from tests.judge.outages.test_affected import target
 
 ROLLING = "rolling-restart"
 ECHO, TOGGLE = "envelope echo", "f00d toggle"

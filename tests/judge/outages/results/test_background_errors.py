@@ -13,7 +13,7 @@ from swarmproof.records.measurements.evidence import Place
 from swarmproof.records.measurements.latency import FAILED
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.service.failure_places import TaskFailure
-from tests.judge.outages.test_reconnects import CALL, Session
+from tests.judge.outages.cases.sessions import CALL, Session
 
 
 @pytest.mark.parametrize(

@@ -12,6 +12,7 @@ from swarmproof.records.measurements.latency import LatencyLog
 from swarmproof.records.run.faults import append_fault, read_faults
 from swarmproof.records.run_directory import OUTAGES_CSV, RUN_JSON, RunDirectory
 from tests.judge.build import history_of, put
+from tests.judge.outages.cases.targets import target
 from tests.judge.outages.results.cases import (
     BRIEF,
     NEVER,
@@ -24,7 +25,6 @@ from tests.judge.outages.results.cases import (
 )
 from tests.judge.outages.simulator.scenario import READ, WRITE
 from tests.judge.outages.simulator.user import TICK
-from tests.judge.outages.test_affected import target
 
 PUT = "kv put"
 BEFORE = Sent(end_s=10)

@@ -15,6 +15,7 @@ from swarmproof.judge.traffic.dependence import USE_ALL_NODES
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.load_kinds import ACCEPTED_ERRORS
 from swarmproof.records.run.traffic import Listener, Traffic
+from tests.judge.outages.cases.targets import target
 from tests.judge.outages.results.cases import (
     BRIEF,
     DOWN,
@@ -40,7 +41,6 @@ from tests.judge.outages.simulator.scenario import LOGIN, READ, WRITE
 from tests.judge.outages.simulator.user import TICK
 from tests.judge.outages.simulator.world import checked
 from tests.judge.outages.stated import outage_in
-from tests.judge.outages.test_affected import target
 
 TWO_OF_FIVE = {"unserved": [unserved()], "users": UserRecovery(present=5, unserved=2)}
 UNTRIED = outage_in(State.UNTRIED)

@@ -9,7 +9,7 @@ from tests.judge.outages.simulator.crowd import Crowd
 from tests.judge.outages.simulator.scenario import READ, WRITE
 from tests.judge.outages.simulator.trace import Trace
 from tests.judge.outages.simulator.user import TICK
-from tests.judge.outages.users.test_fates import shopper, ticks_and_alerts
+from tests.judge.outages.users.simulated_users import shopper, ticks_and_alerts
 
 DEADLINE_S = 22
 MORE = Awaited(Wait.REQUESTS, (), DEADLINE_S + MAX_CLOSING_S)

@@ -14,7 +14,7 @@ from tests.judge.outages.simulator.scenario import READ, WRITE
 from tests.judge.outages.simulator.trace import Trace, incident, silence
 from tests.judge.outages.simulator.user import LISTEN, TICK
 from tests.judge.outages.stated import outage_in
-from tests.judge.outages.users.test_fates import shopper
+from tests.judge.outages.users.simulated_users import shopper
 
 
 def is_reported(found, trace=None, **fields):

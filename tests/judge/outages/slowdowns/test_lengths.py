@@ -3,7 +3,7 @@
 import pytest
 
 from tests.judge.outages.simulator.scenario import READ, WRITE, Effect, Fault, Harm, Load
-from tests.judge.outages.slowdowns.test_rule import RATE, USERS, case, played, slow, slowdowns
+from tests.judge.outages.slowdowns.slow_servers import RATE, USERS, case, played, slow, slowdowns
 
 ROLLING = (Fault(6, 24, "rolling-restart"),)
 RARE = Load(6, names=tuple(f"POST /{first}{second}" for first in "ghijk" for second in "uvwxyz"), weights=(1,) * 30)

@@ -5,27 +5,16 @@ import pytest
 from swarmproof.judge.outages.baseline import Counts
 from swarmproof.judge.outages.decision.rule import State
 from swarmproof.judge.outages.slowdowns.normal import Baseline, ResponseTimes
-from swarmproof.judge.outages.slowdowns.rule import add_slowdowns
 from swarmproof.judge.outages.subjects import ALL_NAMES
 from swarmproof.records.measurements.latency import OK
+from tests.judge.outages.slowdowns.handwritten import replies, slowdowns
 from tests.judge.outages.stated import outage_in
 from tests.judge.outages.users.rows import NEW, ORDER, run
-
-
-def replies(first, stop, took_s, name=NEW, per_s=3):
-    return [(name, at_s, at_s + took_s, OK) for at_s in range(first, stop)] * per_s
 
 
 def times_of(sent, names=(NEW,)):
     requests = run(sent=sent).requests()
     return ResponseTimes(requests, names, Baseline(requests, 10))
-
-
-def slowdowns(sent, **settings):
-    case = run(sent=sent, **settings)
-    (impact,) = case.impacts(requests := case.requests())
-    add_slowdowns([impact], requests)
-    return impact.slowdowns
 
 
 @pytest.mark.parametrize(("warm_s", "first"), [(0, 5), (7.5, 8), (15, 5)])

@@ -7,7 +7,7 @@ from swarmproof.judge.outages.ending import LATE_WATCH_S
 from swarmproof.judge.outages.recovery import SlowdownDoubt
 from swarmproof.judge.outages.slowdowns.comparison import partly_slow_stretches
 from tests.judge.outages.simulator.scenario import Effect, Harm
-from tests.judge.outages.slowdowns.test_rule import RATE, case, played, slow, slowdowns
+from tests.judge.outages.slowdowns.slow_servers import RATE, case, played, slow, slowdowns
 
 BUSY = [(at / 3, at / 3 + 0.05) for at in range(36, 105)]
 

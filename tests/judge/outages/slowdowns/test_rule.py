@@ -6,37 +6,19 @@ import random
 import pytest
 
 from swarmproof.judge.outages.ending import LATE_WATCH_S, MIN_CLOSING_S, Wait, awaited
-from swarmproof.judge.outages.recovery import Imprecision, RecoveryTime, Slowdown
+from swarmproof.judge.outages.recovery import Imprecision, RecoveryTime
 from swarmproof.judge.outages.recovery import SlowdownDoubt as Doubt
 from swarmproof.judge.outages.slowdowns.normal import Baseline, ResponseTimes
 from swarmproof.judge.outages.subjects import RARE_NAMES
 from swarmproof.report.changes.table import change_table
-from tests.judge.outages.simulator.play import Run, play
-from tests.judge.outages.simulator.scenario import READ, WRITE, Effect, Fault, Harm, Load, Scenario, Server
+from tests.judge.outages.simulator.play import Run
+from tests.judge.outages.simulator.scenario import READ, WRITE, Effect, Fault, Harm, Load, Server
 from tests.judge.outages.simulator.world import checked
+from tests.judge.outages.slowdowns.slow_servers import PAUSE, RATE, USERS, case, played, slow, slowdowns
 
-USERS = Load(users=10, names=(READ,))
-RATE = Load(rate="10", users=100, names=(READ,))
 BOTH = USERS._replace(names=(READ, WRITE))
-PAUSE = Fault(10, 12, "pause")
 #: It can serve 11 requests a second.
 NEARLY_FULL = Server(takes_s=1 / 11, spread=0, workers=1)
-
-
-def slow(begin_s=10.0, end_s=math.inf, delay_s=0.2, **more) -> Harm:
-    return Harm(Effect.SLOW, begin_s, end_s, delay_s=delay_s, **more)
-
-
-def played(*harms: Harm, load: Load = USERS, **more) -> Run:
-    return play(Scenario((load,), faults=(PAUSE,), harms=harms, run_time_s=35)._replace(**more))
-
-
-def slowdowns(run: Run) -> list[Slowdown]:
-    return list(RecoveryTime.of(run.check.evidence).slowdowns)
-
-
-def case(name: str, *harms: Harm, **more):
-    return pytest.param(harms, more, id=name)
 
 
 @pytest.mark.parametrize(

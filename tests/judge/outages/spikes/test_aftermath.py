@@ -9,7 +9,7 @@ from swarmproof.records.derived.spikes import plans_spike
 from swarmproof.records.loads.resolution import DeclaredClass, LoadOptions, resolve
 from tests.judge.outages.simulator.play import play
 from tests.judge.outages.simulator.scenario import READ, WRITE, Effect, Fault, Harm, Load, Scenario, Server
-from tests.judge.outages.spikes.test_scheduled import QUEUE, SPIKE, run_of
+from tests.judge.outages.spikes.scheduled_loads import QUEUE, SPIKE, run_of
 
 
 @pytest.mark.parametrize("fault_s", [6, 12, 20])

@@ -12,7 +12,7 @@ from swarmproof.records.run.faults import DELIVERED, SPIKE_FACTOR, append_fault
 from swarmproof.records.run_directory import RunDirectory
 from tests.judge.outages.simulator.play import play
 from tests.judge.outages.simulator.scenario import READ, WRITE, Effect, Fault, Harm, Load, Scenario, Server
-from tests.judge.outages.spikes.test_scheduled import SPIKE, run_of, spikes_in
+from tests.judge.outages.spikes.scheduled_loads import SPIKE, run_of, spikes_in
 
 LIMIT = ("recovery<60s",)
 SECOND_SPIKE = "4 for 10s, 20 for 4s, 4"

@@ -11,7 +11,7 @@ from swarmproof.supervisor.plan.overrides import Overrides
 from swarmproof.supervisor.plan.toml import dump_toml
 from swarmproof.supervisor.search.explore.fixed_rate import why_not_own
 from swarmproof.supervisor.search.variants import BasePlan
-from tests.judge.outages.spikes.test_runs import SCRIPT
+from tests.judge.outages.spikes.script import SCRIPT
 from tests.supervisor.search.orders import command
 from tests.support.real_runs import real_run
 

@@ -9,21 +9,10 @@ import pytest
 from swarmproof.records.run.faults import DELIVERED, read_faults, read_faults_and_spikes
 from swarmproof.targets.runtime.sockets.loopback import accepts
 from swarmproof.targets.runtime.sockets.ports import free_ports
+from tests.judge.outages.spikes.script import SCRIPT
 from tests.support.processes import wait_until
 from tests.support.real_runs import RealRun, count_in
 
-SCRIPT = """
-import time
-from locust import HttpUser, LoadTestShape, constant_pacing, task
-from swarmproof import Load
-
-class Reader(HttpUser):
-    wait_time = constant_pacing(0.2)
-
-    @task
-    def read(self):
-        self.client.get("/")
-"""
 SHAPE = """
 class Shape(LoadTestShape):
     def tick(self):

@@ -12,11 +12,11 @@ from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
 from swarmproof.report.pages.series import served_series
 from swarmproof.report.summary import summary_of
 from swarmproof.report.topics.recovery import describe_users, users_of, users_text
+from tests.judge.outages.cases.curves import Load
+from tests.judge.outages.cases.sessions import CALL
 from tests.judge.outages.simulator.crowd import Crowd
-from tests.judge.outages.test_impact import Load
-from tests.judge.outages.test_reconnects import CALL
-from tests.judge.outages.users.test_fates import ORDER, PAGE, judged, seeds, shopper
-from tests.judge.outages.users.test_reports import contents_of
+from tests.judge.outages.users.report_contents import contents_of
+from tests.judge.outages.users.simulated_users import ORDER, PAGE, judged, seeds, shopper
 
 
 @seeds

@@ -13,66 +13,21 @@ from swarmproof.judge.checks.observations import failed_requests
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.kinds import FAILED_NAME, SILENCE, UNSERVED_USERS
 from swarmproof.judge.outages.ending import Wait, awaited
-from swarmproof.judge.outages.recovery import RecoveryTime
 from swarmproof.judge.verdict import MISSED, UNKNOWN, VALID
 from swarmproof.records.measurements.generator_stalls import Stall
-from swarmproof.records.measurements.roles import Role
-from swarmproof.records.service.interruptions import InterruptionEnd
+from tests.judge.outages.cases.sessions import CALL, DIAL, TICK
 from tests.judge.outages.simulator.crowd import Crowd
-from tests.judge.outages.test_reconnects import CALL, DIAL, TICK
-
-PAGE, ORDER = "GET /", "POST /order"
-ALERT = "rpc push alert"
-VICTIMS = 2
-seeds = pytest.mark.parametrize("seed", range(2))
-
-
-def judged(crowd, limit="< 6s"):
-    case = crowd.case(recovery=limit)
-    check = liveness.assess(case)
-    return check.verdict, thresholds.assess(case).verdict, *RecoveryTime.of(check.evidence).users
-
-
-def shopper(harm="", *, think_s=1.0, flaky=0.0, since_s=10, until_s=999):
-    def script(user):
-        crowd = user.crowd
-        while True:
-            flaw = harm if user.number < VICTIMS and since_s < user.now_s < until_s else ""
-            if flaw == "is blocked":
-                yield 999
-            yield from user.request(PAGE, fails=crowd.is_down)
-            yield from user.request(
-                ORDER,
-                fails=crowd.is_down or flaw in ("fails", "idles", "stops", "leaves") or crowd.rng.random() < flaky,
-                takes_s=999 if flaw == "hangs" and not crowd.is_down else 0.005,
-                leads_to="/login" if flaw == "is redirected" else "/thanks",
-            )
-            if flaw == "idles":
-                yield from user.idle()
-            if flaw in ("stops", "leaves"):
-                return user.leave(InterruptionEnd.STOPPED if flaw == "stops" else InterruptionEnd.EXCUSED)
-            yield from user.think(think_s)
-
-    return script
-
-
-def listener(*, deaf_until_s=0, beside="", gap_s=lambda _: 0.25):
-    def script(user):
-        while True:
-            yield from user.connect()
-            if beside == "snapshot":
-                user.push()
-            yield gap_s(user)
-            while not user.crowd.is_down:
-                if not (user.number < VICTIMS and 10 < user.now_s < deaf_until_s):
-                    user.push()
-                if beside == "heartbeats":
-                    user.push("rpc push ping")
-                elif beside == "calls":
-                    yield from user.request(CALL)
-                yield gap_s(user)
-
-    return script
+from tests.judge.outages.users.simulated_users import (
+    ALERT,
+    ORDER,
+    PAGE,
+    VICTIMS,
+    judged,
+    listener,
+    seeds,
+    shopper,
+    ticks_and_alerts,
+)
 
 
 @seeds
@@ -278,28 +233,6 @@ def test_listeners_with_a_login_recover_and_end_the_load():
     case = Crowd(script, users=6, end_s=30).case(recovery="< 3s")
     assert (thresholds.assess(case).verdict, awaited(case.outages.requests, case.faults)) == (VALID, None)
     assert faults_check.assess(case).evidence["faults"][0]["succeeded_before"]
-
-
-def ticks_and_alerts(*, ticks_from_s=0, alerts_until_s=999, end_s=75, victims=4, drops=True, has_snapshot=False):
-    """Four users get a tick each second, and four an alert every 3 to 11 s. The server is down from 30 s to 32 s."""
-
-    def script(user):
-        user.crowd.evidence.note_role(ALERT, Role.PUSH)
-        yield from user.connect()
-        while True:
-            yield 1
-            is_deaf = user.number < 4 + victims and user.now_s >= alerts_until_s
-            if user.crowd.is_down:
-                if drops or user.number < 4:
-                    yield from user.connect()
-                if has_snapshot and user.number >= 4:
-                    user.push(ALERT)
-            elif user.number < 4 and not 30 < user.now_s < ticks_from_s:
-                user.push()
-            elif user.number >= 4 and int(user.now_s) % 23 in (2, 5, 16) and not is_deaf:
-                user.push(ALERT)
-
-    return Crowd(script, users=8, faults=((30, 32),), end_s=end_s)
 
 
 @pytest.mark.parametrize(("ticks_from_s", "limit"), [(0, VALID), (39, MISSED)])

@@ -1,34 +1,20 @@
 """The report's chart and table agree with the verdict about the users."""
 
 import itertools
-from dataclasses import replace
-from pathlib import Path
 
 import numpy as np
 import pytest
 
-from swarmproof.judge.checks.availability import liveness
-from swarmproof.judge.public_check import as_check
-from swarmproof.judge.verdict import Verdict
 from swarmproof.records.measurements.distribution import Distribution
 from swarmproof.records.measurements.metrics import COMPLETE, TIME
-from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.changes.detection import Measure
 from swarmproof.report.changes.subjects import events_of
-from swarmproof.report.contents import Contents
 from swarmproof.report.pages.series import served_series
 from swarmproof.report.topics.recovery import users_of
+from tests.judge.outages.cases.sessions import TICK
 from tests.judge.outages.simulator.crowd import Crowd
-from tests.judge.outages.test_reconnects import TICK
-from tests.judge.outages.users.test_fates import ORDER, PAGE, listener, shopper
-
-
-def contents_of(crowd):
-    case = crowd.case()
-    contents = Contents(RunDirectory(Path("missing")), crowd.facts, latency=case.latency)
-    contents.faults += [replace(fault, effect_ns=fault.requested_ns) for fault in case.faults]
-    contents.use_verdict(Verdict([as_check(liveness.assess(case))]))
-    return contents
+from tests.judge.outages.users.report_contents import contents_of
+from tests.judge.outages.users.simulated_users import ORDER, PAGE, listener, shopper
 
 
 def orders_no_more(user):

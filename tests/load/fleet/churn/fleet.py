@@ -16,7 +16,7 @@ import psutil
 
 from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import RunDirectory
-from tests.load.fleet.distributed.test_namespaces import NODES, start_raft
+from tests.load.fleet.distributed.hosts import NODES, start_raft
 from tests.load.fleet.network import Network, ip
 from tests.support.processes import Process
 from tests.support.real_runs import RealRun, count_in

@@ -17,7 +17,7 @@ from swarmproof.records.histories.operations import read_operations
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
-from tests.load.process.test_extension import free_port
+from tests.load.process.clockwork_runs import free_port
 from tests.support.processes import Process, wait_until
 
 SCENARIO = Path(__file__).parents[2] / "process/clockwork.py"

@@ -10,7 +10,7 @@ import pytest
 from swarmproof.judge.kinds import UNFINISHED_WORK
 from swarmproof.records.loads.profile import COMMON
 from swarmproof.records.measurements.latency import LatencyStore
-from tests.load.scheduling.test_runs import SCRIPT, Run
+from tests.load.scheduling.scheduled_runs import SCRIPT, Run
 from tests.support.processes import Process
 
 #: A test is recorded only if it has something to judge.

@@ -10,9 +10,9 @@ import pytest
 from swarmproof.records.clocks import read_clocks
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory
-from tests.load.fleet.distributed.test_namespaces import CLOCKS_S, NODES, Fleet, start_raft
+from tests.load.fleet.distributed.hosts import CLOCKS_S, NODES, Fleet, start_raft
 from tests.load.fleet.network import Network, require_namespaces
-from tests.locustfiles.test_main_job import WITHIN_S, assert_valid, wait_for_load
+from tests.locustfiles.main_job_runs import WITHIN_S, assert_valid, wait_for_load
 from tests.support.processes import wait_until
 
 pytestmark = [pytest.mark.extended, pytest.mark.root]

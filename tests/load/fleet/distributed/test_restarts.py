@@ -12,7 +12,7 @@ import pytest
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import VERDICT_JSON, RunDirectory
-from tests.load.process.test_extension import free_port
+from tests.load.process.clockwork_runs import free_port
 from tests.support.processes import Process, ServerProcess, wait_until
 
 WITHIN_S = 60

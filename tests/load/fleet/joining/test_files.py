@@ -1,15 +1,13 @@
 """Which files remote workers get, and what is refused before anything is created."""
 
-import io
-import zipfile
 from pathlib import Path
 
 import pytest
 
 from swarmproof.load.fleet.joining import files
-from swarmproof.load.startup.arguments import LocustfileInfo
 from swarmproof.supervisor.launcher.inspection import inspect_locustfile
 from swarmproof.targets.runtime.errors import TargetError
+from tests.load.fleet.joining.projects import bundle, names, project, write  # noqa: F401
 
 KUBECONFIG = "apiVersion: v1\nclusters: []\ncontexts: []\n"
 STRAY = {
@@ -22,27 +20,6 @@ STRAY = {
     "client.pem": "-----BEGIN EC PRIVATE KEY-----",
     "secrets/api.txt": "",
 }
-
-
-@pytest.fixture(autouse=True)
-def project(tmp_path, monkeypatch):
-    (tmp_path / "project").mkdir()
-    monkeypatch.chdir(tmp_path / "project")
-    monkeypatch.delenv("PYTHONPATH", raising=False)
-
-
-def write(texts: dict[str, str]) -> None:
-    for name, text in texts.items():
-        Path(name).parent.mkdir(parents=True, exist_ok=True)
-        Path(name).write_text(text)
-
-
-def bundle(*extra: str, info: LocustfileInfo | None = None, words=()) -> files.Bundle:
-    return files.make_bundle([Path("locustfile.py").absolute()], info or LocustfileInfo(), Path(), extra, words)
-
-
-def names(packed: files.Bundle) -> set[str]:
-    return set(zipfile.ZipFile(io.BytesIO(packed.archive)).namelist())
 
 
 def test_they_get_what_the_script_imports_and_names_but_no_feed():

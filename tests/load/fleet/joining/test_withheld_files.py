@@ -10,7 +10,7 @@ from swarmproof.load.fleet.joining import files
 from swarmproof.load.fleet.joining.file_list import whole_list, withheld_warning
 from swarmproof.load.fleet.joining.ignored import ignored_among
 from swarmproof.load.startup.arguments import LocustfileInfo
-from tests.load.fleet.joining.test_files import bundle, names, project, write  # noqa: F401
+from tests.load.fleet.joining.projects import bundle, names, project, write  # noqa: F401
 
 
 @pytest.fixture(params=["git", "no repository", "no program"])

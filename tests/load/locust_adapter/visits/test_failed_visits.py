@@ -11,7 +11,7 @@ from swarmproof.load.tracking.recorder import recorder
 from swarmproof.load.tracking.task_runs import TaskRuns
 from swarmproof.load.tracking.user_life import UserLife, fail_task
 from swarmproof.load.tracking.user_service import UserService
-from tests.load.locust_adapter.visits.test_faults import SERVER
+from tests.load.locust_adapter.visits.orders_server import SERVER
 from tests.support.real_runs import RealRun, count_in
 
 SCRIPT = """

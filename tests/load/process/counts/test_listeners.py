@@ -7,8 +7,8 @@ import pytest
 
 from swarmproof.judge.kinds import FAILED_REQUESTS
 from swarmproof.report.contents import read_contents
-from tests.load.process.counts.test_refusals import figures
-from tests.load.process.measuring.test_period_against_server import held, run
+from tests.load.process.counts.summary_figures import figures
+from tests.load.process.measuring.period_runs import held, run
 
 SCRIPT = """
 def send(environment, path, name):

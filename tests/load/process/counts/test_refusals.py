@@ -9,6 +9,7 @@ import pytest
 from swarmproof.records.measurements.latency import FAILED
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.contents import read_contents
+from tests.load.process.counts.summary_figures import figures
 
 AGENT = """
 import random
@@ -26,11 +27,6 @@ class Agent(WebSocketToolsUser):
             log.write("ok\\n" if outputs else "failed\\n")
 """
 further, extended = pytest.mark.further, pytest.mark.extended
-
-
-def figures(contents):
-    (check,) = (check for check in contents.verdict["checks"] if check["name"] == "thresholds")
-    return [row["measured"] for row in check["evidence"]["results"]]
 
 
 def run(folder, kind, arguments, script, *options, load=""):

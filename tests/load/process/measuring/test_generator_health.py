@@ -9,11 +9,7 @@ import pytest
 from swarmproof.load.process.measuring.generator_health import PROBE_EVERY_S, Health, HealthProbe
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.measurements.histogram import Histogram
-
-
-def taken(lateness_us: list[int], cpu_share: float = 0.1) -> dict[str, object]:
-    nothing = Histogram().pack()
-    return {"lag": Histogram.of(np.array(lateness_us)).pack(), "unread": nothing, "cpu_share": cpu_share}
+from tests.load.process.measuring.samples import taken
 
 
 def test_a_blocked_event_loop_is_seen_for_as_long_as_it_was_blocked() -> None:

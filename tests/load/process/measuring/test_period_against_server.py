@@ -1,50 +1,12 @@
 """What tables, thresholds and the generator's health cover, compared with a server's log."""
 
 import json
-import sys
-from contextlib import closing
 
 import pytest
 
 from swarmproof.records.measurements.latency import FAILED, OK
-from swarmproof.report.contents import read_contents
-from tests.support.processes import Process
-from tests.support.real_runs import count_in, real_run
+from tests.load.process.measuring.period_runs import held, run
 
-SERVER = """
-import sys, time
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-
-class Handler(BaseHTTPRequestHandler):
-    def do_GET(self):
-        with open(sys.argv[1], "a") as log:
-            log.write(f"{time.monotonic()} {self.path}\\n")
-        time.sleep(3 if self.path == "/slower" else 0)
-        self.send_response(500 if self.path == "/broken" else 200)
-        self.send_header("Content-Length", "0")
-        self.end_headers()
-
-server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-print(server.server_port, flush=True)
-server.serve_forever()
-"""
-USER = """
-import gevent, locust
-import swarmproof.load.process.always_record
-from locust.clients import HttpSession
-
-block = gevent.monkey.get_original("time", "sleep")
-
-def get(environment, path, **options):
-    HttpSession(environment.host, environment.events.request, None).get(path, name="/", **options)
-
-class Visitor(locust.HttpUser):
-    wait_time = locust.constant_pacing(0.25)
-
-    @locust.task
-    def visit(self):
-        self.client.get("/")
-"""
 LISTENERS = """
 @locust.events.test_start.add_listener
 def early(environment, **_):
@@ -59,27 +21,6 @@ def clean_up(environment, **_):
     get(environment, "/clean-up", hooks=dict(response=lambda *_, **__: block({block_s})))
 """
 extended = pytest.mark.extended
-
-
-def run(folder, script, *options, way="run", plan="", requests=0):
-    """Return the process, the run's contents, and the times at which the users' requests arrived.
-
-    The load ends after so many `requests`, or else by itself.
-    """
-    (folder / "locustfile.py").write_text(USER + script)
-    (folder / "plan.toml").write_text(f'[load]\nlocustfile = "locustfile.py"\n{plan}')
-    source, command = ("plan.toml", "run") if way == "run" else ("locustfile.py", "locust")
-    served, workers = count_in(folder / "log", " /\n"), 2 * (way == "processes")
-    until = (lambda: served() >= requests) if requests else None
-    with closing(Process([sys.executable, "-c", SERVER, str(folder / "log")])) as server:
-        host = f"http://127.0.0.1:{server.read_line().strip()}"
-        done = real_run(folder, source, "-H", host, *options, command=command, workers=workers, rate=None, until=until)
-    lines = map(str.split, (folder / "log").read_text().splitlines())
-    return done, read_contents(done.directory), [float(at) for at, path in lines if path == "/"]
-
-
-def held(contents):
-    return [result.holds for result in contents.stored.check("thresholds").limits.results]
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,6 @@ import socket
 import sys
 from pathlib import Path
 from types import SimpleNamespace
-from typing import Any
 
 import pytest
 from hypothesis import given, settings
@@ -16,25 +15,10 @@ from locust.user.users import PytestUser
 from swarmproof import GrpcUser, WebSocketEchoUser
 from swarmproof.load.fleet.distributed.loopback_targets import hosts_of, loopback_ports
 from swarmproof.load.options.run_settings import RunSettings
-from swarmproof.load.process.preparation.hosts import UnknownPort, point_at_targets, separate_ports
+from swarmproof.load.process.preparation.hosts import UnknownPort, separate_ports
 from swarmproof.protocols.host_forms import HostForm
+from tests.load.process.preparation.user_classes import TARGET, pointed, user
 from tests.support.leftovers import swarmproof
-
-TARGET = "tcp://127.0.0.1:7000"
-
-
-def pointed(
-    *classes: Any, addresses: tuple[str, ...] = (TARGET,), links: dict[int, int] | None = None, host: str | None = None
-) -> tuple[Any, list[str]]:
-    """The environment afterwards, and the lines that were printed."""
-    environment = SimpleNamespace(host=host, user_classes=classes, parsed_options=SimpleNamespace())
-    lines: list[str] = []
-    point_at_targets(environment, addresses, links or {}, lines.append)
-    return environment, lines
-
-
-def user(base: type = User, **attributes: object) -> Any:
-    return type("Client", (base,), attributes)
 
 
 @pytest.mark.parametrize(

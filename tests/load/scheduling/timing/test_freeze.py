@@ -13,7 +13,7 @@ import pytest
 
 from swarmproof.records.measurements.histogram import lowest_equivalent_us
 from swarmproof.records.measurements.latency import LatencyStore
-from tests.load.scheduling.timing.test_open_load import load_of
+from tests.load.scheduling.timing.open_load import load_of
 from tests.locustfiles.runs import run_locust
 from tests.support.processes import Process
 

@@ -31,9 +31,9 @@ from swarmproof.load.tracking.recorder import recorder
 from swarmproof.protocols.envelope import EnvelopeCodec
 from swarmproof.users.envelope.session import EnvelopeSession
 from swarmproof.users.envelope.user import EnvelopeUser
-from tests.client.engine.test_kinds import KINDS, Kind
+from tests.client.engine.protocol_kinds import KINDS, Kind
 from tests.load.in_process import in_process
-from tests.servers.websocket_servers.test_websocket_kinds import make_certificate
+from tests.servers.websocket_servers.certificate import make_certificate
 
 DEADLINE_S = 30.0
 ANSWER_AFTER_S = 0.05

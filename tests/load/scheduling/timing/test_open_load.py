@@ -4,7 +4,6 @@ import itertools
 import os
 import signal
 import sys
-import time
 from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -18,39 +17,18 @@ from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.topics.generator import generator_lines
+from tests.load.scheduling.timing.open_load import SlowServer, ended, load_of
 from tests.locustfiles.runs import LocustRun, free_port, run_locust
 from tests.support.processes import ROOT, Process, ServerProcess, wait_until
-from tests.users.dishonest.envelope_server import EnvelopeServer, pack, take_messages
-from tests.users.dishonest.tcp import Peer
 
 PROTOCOLS = {"f00d": "f00d", "websocket_echo": "ws", "websocket_rpc": "ws", "raft": "kv"}
 RATE_PER_S = 100
-
-
-class SlowServer(EnvelopeServer):
-    """Takes half a second over every message, one after the other."""
-
-    def on_data(self, peer: Peer) -> None:
-        for message in take_messages(peer.received):
-            time.sleep(0.5)
-            self.send(peer, pack(message))
 
 
 @pytest.fixture(scope="module")
 def envelope() -> Iterator[str]:
     with ServerProcess("envelope") as server:
         yield f"tcp://127.0.0.1:{server.port}"
-
-
-def load_of(run: RunDirectory) -> dict[str, Any]:
-    load: dict[str, Any] = run.read_json("run.json")["load"]
-    return load
-
-
-def ended(run: RunDirectory) -> int:
-    """Requests that ended, well or not, or were stopped: connecting is none."""
-    store = LatencyStore.load(run)
-    return sum(sum(store.outcomes(name)) for name in store.operations() if not name.endswith(" connect"))
 
 
 def assert_everything_is_accounted_for(result: LocustRun, at_least_s: float) -> None:

@@ -7,7 +7,7 @@ import pytest
 from swarmproof.core.exit_codes import EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.load.scheduling.gate import MAX_PASSES
 from swarmproof.records.measurements.latency import LatencyStore
-from tests.load.scheduling.timing.test_task_load import Server
+from tests.load.scheduling.timing.arrivals import Server
 from tests.support.real_runs import real_run
 
 pytestmark = pytest.mark.extended

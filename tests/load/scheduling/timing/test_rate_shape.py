@@ -2,7 +2,6 @@
 
 import json
 import signal
-import socket
 import sys
 import urllib.parse
 import urllib.request
@@ -11,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.records.run_directory import RunDirectory
-from tests.load.scheduling.timing.test_open_load import SlowServer, ended, free_port, load_of
-from tests.locustfiles.runs import run_locust
+from tests.load.scheduling.timing.open_load import SlowServer, ended, load_of
+from tests.load.scheduling.timing.progress import answers, finished
+from tests.locustfiles.runs import free_port, run_locust
 from tests.support.processes import Process, ServerProcess, wait_until
 
 SCENARIO = Path(__file__).with_name("rate_scenario.py")
@@ -84,17 +83,6 @@ def test_stages_that_cannot_be_read_are_one_sentence_and_exit_3(
     assert result.exit_code == 3, result.log
     assert "the shape Rush is invalid: the ramp '0..100' needs a duration" in result.log
     assert "Traceback" not in result.log
-
-
-def answers(port: int) -> bool:
-    with socket.socket() as sock:
-        return sock.connect_ex(("127.0.0.1", port)) == 0
-
-
-def finished(root: Path) -> list[RunDirectory]:
-    """The runs that have been written to their end."""
-    runs = [RunDirectory(entry) for entry in root.iterdir() if entry.is_dir() and not entry.is_symlink()]
-    return [run for run in runs if "end_ns" in (run.read_json("run.json") or {}).get("load", {})]
 
 
 @pytest.mark.further

@@ -15,30 +15,16 @@ import pytest
 from swarmproof.core.exit_codes import EXIT_THRESHOLD
 from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore
 from swarmproof.records.measurements.task_times import split_operation
-from tests.load.scheduling.timing.test_open_load import load_of
-from tests.load.scheduling.timing.test_rate_shape import answers, finished
+from tests.load.scheduling.timing.arrivals import SCENARIO, Server
+from tests.load.scheduling.timing.open_load import load_of
+from tests.load.scheduling.timing.progress import answers, finished
 from tests.locustfiles.runs import LocustRun, free_port, run_locust
 from tests.support.leftovers import swarmproof
 from tests.support.processes import Process, wait_until
 from tests.support.truth.expected import check_named
 
-SCENARIO = str(Path(__file__).with_name("task_scenario.py"))
 WORKERS = ("--processes", "2")
 LOOSE = ("--threshold", "p50<30s")
-
-
-class Server:
-    def __init__(self, directory: Path) -> None:
-        self.directory, self._log = directory, directory / "arrivals"
-        self.process = Process([sys.executable, str(Path(__file__).with_name("arrival_server.py")), str(self._log)])
-        self.host = f"http://127.0.0.1:{self.process.read_line()}"
-
-    def times(self, path: str) -> list[float]:
-        rows = (line.split() for line in self._log.read_text().splitlines())
-        return sorted(float(at) for at, asked in rows if asked == path)
-
-    def load(self, *options: str, users: int = 4, seconds: float = 3) -> LocustRun:
-        return run_locust(SCENARIO, self.directory, "--host", self.host, *options, users=users, seconds=seconds)
 
 
 @pytest.fixture

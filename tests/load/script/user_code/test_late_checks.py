@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.load.script.user_code.test_scripts import Runs, exit_code, extended, observed, run  # noqa: F401
+from tests.load.script.user_code.script_runs import Runs, exit_code, extended, observed, run  # noqa: F401
 
 SCENARIO = str(Path(__file__).with_name("late_scenario.py"))
 WORKER = ("--processes", "1")

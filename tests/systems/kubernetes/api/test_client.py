@@ -1,7 +1,6 @@
 """Our calls to the API server, compared with what kubectl sees."""
 
 import base64
-import json
 import socket
 import subprocess
 import tempfile
@@ -12,21 +11,9 @@ import pytest
 from swarmproof.targets.kubernetes_api import ApiError, ApiUnreachable, Cluster, Permission
 from swarmproof.targets.kubernetes_api.channel import STATUS, STDOUT, exit_code
 from swarmproof.targets.runtime.errors import TargetError
+from tests.systems.kubernetes.api.kubeconfigs import TOKEN, kubeconfig
 from tests.systems.kubernetes.cluster import CONTEXT, kubectl, objects, restricted_kubeconfig
 from tests.systems.kubernetes.images import BUSYBOX
-
-TOKEN = "s3cr3t-t0ken-of-the-user"
-
-
-def kubeconfig(folder: Path, server: str = "https://127.0.0.1:1", user: dict | None = None, **cluster) -> Path:
-    config = {
-        "current-context": CONTEXT,
-        "users": [{"name": "u", "user": user or {"token": TOKEN}}],
-        "clusters": [{"name": "c", "cluster": {"server": server, **cluster}}],
-        "contexts": [{"name": CONTEXT, "context": {"cluster": "c", "user": "u"}}],
-    }
-    (folder / "config").write_text(json.dumps(config))
-    return folder / "config"
 
 
 @pytest.mark.parametrize("case", ["no context", "other context", "no file", "not YAML", "failing plugin"])

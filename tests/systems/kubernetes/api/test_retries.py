@@ -13,7 +13,7 @@ import pytest
 from swarmproof.systems.kubernetes.monitoring import watch
 from swarmproof.targets.kubernetes_api import ApiError, Cluster, api
 from tests.support.processes import wait_until
-from tests.systems.kubernetes.api.test_client import kubeconfig
+from tests.systems.kubernetes.api.kubeconfigs import kubeconfig
 from tests.systems.kubernetes.cluster import CONTEXT
 
 pytestmark = pytest.mark.extended

@@ -17,12 +17,12 @@ from swarmproof.systems.kubernetes.relay import manifest
 from tests.support.console import assert_exit
 from tests.support.leftovers import Command
 from tests.support.processes import wait_until
+from tests.systems.kubernetes.cases.pod_faults import kill_with_children
+from tests.systems.kubernetes.cases.pods import ORDERING, ROLE, cluster_ip, created_by, observed, pods_of
 from tests.systems.kubernetes.cluster import SLOWLY, apply, kubectl, new_namespace, objects, restricted_kubeconfig
 from tests.systems.kubernetes.images import BUSYBOX
 from tests.systems.kubernetes.target_manifests import listed, named, service, workload
 from tests.systems.kubernetes.target_runs import BROWSING, checks_of, run, write_plan
-from tests.systems.kubernetes.test_pod_faults import kill_with_children
-from tests.systems.kubernetes.test_targets import ORDERING, ROLE, cluster_ip, created_by, observed, pods_of
 
 MISSING_IMAGE = 'fault_image = "localhost:1/missing:1"'
 RELAYS = "--selector=swarmproof/role=relay"

@@ -23,10 +23,10 @@ from swarmproof.systems.kubernetes.sources.rendering import FRESH_NAMESPACE
 from tests.support.console import assert_exit
 from tests.support.leftovers import swarmproof
 from tests.support.real_runs import real_run
+from tests.systems.kubernetes.cases.plans import PASSWORD, created
 from tests.systems.kubernetes.cluster import CONTEXT
 from tests.systems.kubernetes.target_manifests import listed, named, service, workload, write_kubeconfig
 from tests.systems.kubernetes.target_runs import write_plan
-from tests.systems.kubernetes.test_manifests import PASSWORD, created
 
 APP = listed(workload("web", 2), service("web"))
 CHART = {"apiVersion": "v2", "name": "shop", "version": "1.0.0"}

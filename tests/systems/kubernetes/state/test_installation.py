@@ -9,9 +9,9 @@ from swarmproof.systems.kubernetes.agent import needs
 from swarmproof.systems.kubernetes.copying.requirements import Requirement, missing
 from swarmproof.targets.base import FaultUse
 from swarmproof.targets.runtime.errors import TargetError
+from tests.systems.kubernetes.cases.plans import created, kubeconfig, plan_with  # noqa: F401  a fixture
 from tests.systems.kubernetes.state.objects import autoscaler, hook
 from tests.systems.kubernetes.target_manifests import named, workload
-from tests.systems.kubernetes.test_manifests import created, kubeconfig, plan_with  # noqa: F401  a fixture
 
 pytestmark = pytest.mark.extended
 

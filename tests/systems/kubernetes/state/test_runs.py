@@ -11,13 +11,13 @@ import pytest
 from swarmproof.records.run import service_kinds as kinds
 from tests.support.processes import wait_until
 from tests.systems.kubernetes import peers
-from tests.systems.kubernetes import test_pod_faults as pod_faults
+from tests.systems.kubernetes.cases import pod_faults
+from tests.systems.kubernetes.cases.pods import PASSWORD, ROLE, created_by, observed
 from tests.systems.kubernetes.cluster import SLOWLY, apply, kubectl, objects, restricted_kubeconfig
 from tests.systems.kubernetes.state.objects import autoscaler, hook
 from tests.systems.kubernetes.state.servers import busy_api, registry
 from tests.systems.kubernetes.target_manifests import listed, named, service, workload
 from tests.systems.kubernetes.target_runs import BROWSING, checks_of, faults_of, lines_of, run, write_plan
-from tests.systems.kubernetes.test_targets import PASSWORD, ROLE, created_by, observed
 
 pytestmark = [pytest.mark.kubernetes, pytest.mark.usefixtures("python_image")]
 

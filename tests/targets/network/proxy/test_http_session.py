@@ -15,10 +15,9 @@ from swarmproof.targets.network.proxy import http_framing as framing
 from swarmproof.targets.network.proxy.http_session import HttpSession
 from swarmproof.targets.network.proxy.toxics import ToxicMistake
 from swarmproof.targets.network.proxy.toxics.http import ActiveRule, split_http
+from tests.targets.network.proxy.http_sessions import GET, OK, rule, session
 
 QUICK = settings(max_examples=80, derandomize=True, deadline=None, database=None)
-GET = b"GET /bad HTTP/1.1\r\nHost: a\r\n\r\n"
-OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 CONTINUE = b"HTTP/1.1 100 Continue\r\n\r\n"
 INJECTED = re.compile(rb'HTTP/1\.1 503 Service Unavailable\r\n(?:[^\r]+\r\n)+\r\n(\{"error": "[^"]+"\})?')
 #: Bodies that look like the framing around them.
@@ -30,16 +29,6 @@ class Exchange(NamedTuple):
     interim: bytes
     response: bytes
     is_selected: bool
-
-
-def rule(text: str, seed: int = 1) -> ActiveRule:
-    parsed = split_http([text])[0]
-    assert parsed is not None
-    return ActiveRule(parsed, seed)
-
-
-def session(*rules: ActiveRule, timers: list[Callable[[], None]] | None = None, host: str = "") -> HttpSession:
-    return HttpSession((timers if timers is not None else []).append, rules=rules, host=host)
 
 
 def framed(parts: list[bytes], *, chunked: bool) -> bytes:

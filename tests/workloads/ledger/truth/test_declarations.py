@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 from swarmproof.records.histories.attempts import Delivery, ServerAnswer
 from swarmproof.records.histories.block_traces import BlockTrace, StoredAttempt
 from swarmproof.records.histories.ledgers import STALLED_LEDGER
-from tests.workloads.ledger.values.test_model import Story
+from tests.workloads.ledger.values.stories import Story
 
 KINDS = ["write", "change", "delete"]
 NOT_THE_LEADER = StoredAttempt("JSONRPC", "book", Delivery.ANSWERED, None, ServerAnswer.ERROR, "421", failed=True)

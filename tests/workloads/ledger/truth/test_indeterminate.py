@@ -17,7 +17,7 @@ from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import RUN_JSON
 from swarmproof.report.outcome import export
 from swarmproof.workloads.ledger.recording.attempts import BlockAttempt
-from tests.workloads.test_ledger_checker import Shop
+from tests.workloads.shop_history import Shop
 
 LOGIN = "POST /orders -> 302"
 STALLED, NOTED = ("unknown", ["stalled ledger"]), ("valid", ["indeterminate writes"])

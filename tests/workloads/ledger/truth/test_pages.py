@@ -11,7 +11,7 @@ from swarmproof.workloads.ledger.readers import reading
 from swarmproof.workloads.ledger.readers.read_pages import Sample
 from swarmproof.workloads.ledger.readers.read_writes import Write
 from tests.support.truth.renaming import Renaming
-from tests.workloads.reading.test_reader import SECOND, reader_with
+from tests.workloads.reading.readers import SECOND, reader_with
 
 TOTAL = 60
 SIZES = (10, 24, 25)

@@ -13,7 +13,7 @@ from swarmproof.records.histories.ledgers import Reading
 from swarmproof.records.run.faults import FaultPeriod
 from swarmproof.workloads.ledger.checking.checker import assess_ledgers
 from swarmproof.workloads.ledger.history import ledgers_in
-from tests.workloads.ledger.values.test_model import END, Story
+from tests.workloads.ledger.values.stories import END, Story
 
 #: For each entry: whether each edit is read afterwards, and whether the entry is deleted in the end.
 ENTRIES = st.lists(st.tuples(st.lists(st.booleans(), max_size=4), st.booleans()), max_size=5)

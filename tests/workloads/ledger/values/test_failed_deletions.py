@@ -9,7 +9,7 @@ from swarmproof.records.histories.block_traces import GRPC_OK, BlockTrace, Endin
 from swarmproof.records.run.fault_traits import FaultTraits
 from swarmproof.records.run.faults import FaultPeriod, InjectedStatus
 from swarmproof.workloads.ledger.recording.attempts import BlockAttempt
-from tests.workloads.ledger.values.test_model import Story
+from tests.workloads.ledger.values.stories import Story
 
 SECOND = 10**9
 #: The fault lasts from 10 to 20 s. A story ends near 0, so its earlier times are negative.

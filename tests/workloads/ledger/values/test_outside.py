@@ -10,7 +10,7 @@ from swarmproof.load.tracking.call_outcomes import CallKind, CallOutcome
 from swarmproof.records.histories.attempts import ServerAnswer
 from swarmproof.workloads.ledger.recording import untracked
 from tests.support.truth.renaming import Renaming
-from tests.workloads.ledger.values.test_model import Story
+from tests.workloads.ledger.values.stories import Story
 
 ALL, SOME = range(1, 21), (3, 4, 9, 17)
 WORDS = ("orders", "cart", "act", "order", "quantity", "rpc", "label")

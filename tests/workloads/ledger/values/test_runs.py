@@ -14,7 +14,7 @@ from tests.support.processes import Process
 from tests.support.truth.expected import check_named
 from tests.support.truth.locust_runs import DEADLINE_S, load
 from tests.workloads.ledger.values.cases import CASES, ROUNDS, USERS
-from tests.workloads.ledger.values.test_model import KINDS
+from tests.workloads.ledger.values.verdict_counts import counts
 
 pytestmark = pytest.mark.further
 
@@ -32,10 +32,6 @@ def outcome(request, tmp_path_factory):
             damage[name][kind] += 1
     run = folder / "runs" / "latest"
     return json.loads((run / "verdict.json").read_text()), damage, run
-
-
-def counts(check):
-    return {kind: check["evidence"][kind] for kind in (*KINDS, "duplicated") if check["evidence"].get(kind)}
 
 
 @pytest.mark.parametrize("name", CASES)

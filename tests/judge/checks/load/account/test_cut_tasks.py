@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from swarmproof.report.topics.load_account import often_cut_tasks
-from tests.judge.outages.test_reconnects import CALL, Session
+from tests.judge.outages.cases.sessions import CALL, Session
 
 
 @pytest.mark.parametrize(("completed", "failed", "expected"), [(20, 0, ["Reader.read"]), (0, 0, []), (0, 4, [])])

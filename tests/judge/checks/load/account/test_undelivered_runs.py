@@ -4,7 +4,7 @@ import pytest
 
 from swarmproof.records.breakdown.table import breakdown_of
 from swarmproof.records.measurements.latency import LatencyStore
-from tests.load.scheduling.test_runs import Run, run
+from tests.load.scheduling.scheduled_runs import Run, run
 
 __all__ = ["run"]
 

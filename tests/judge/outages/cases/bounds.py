@@ -1,0 +1,9 @@
+"""Compares the bounds of an outage with the truth."""
+
+from swarmproof.judge.checks.performance import thresholds
+from tests.judge.outages.simulator.sketch import Sketch
+
+
+def holds(world: Sketch, limit_s: float) -> bool | None:
+    world.facts["thresholds"] = {"recovery": f"< {limit_s}s"}
+    return thresholds.assess(world.case()).evidence["results"][0]["holds"]

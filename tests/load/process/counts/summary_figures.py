@@ -1,0 +1,6 @@
+"""Reads the figures of a run's summary."""
+
+
+def figures(contents):
+    (check,) = (check for check in contents.verdict["checks"] if check["name"] == "thresholds")
+    return [row["measured"] for row in check["evidence"]["results"]]

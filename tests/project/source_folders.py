@@ -1,0 +1,3 @@
+"""The folders with the product's source."""
+
+SOURCE = ("swarmproof", "users", "servers", "locustfiles")

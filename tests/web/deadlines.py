@@ -1,0 +1,3 @@
+"""How long tests wait for the web UI."""
+
+WITHIN_S = 60.0
