@@ -9,6 +9,7 @@ import contextlib
 import json
 import os
 import re
+import shutil
 import tempfile
 import time
 import zlib
@@ -204,7 +205,22 @@ def make_ignored_folder(path: Path) -> None:
         if not path.is_dir():
             raise
     else:
-        (path / ".gitignore").write_text("# Created by swarmproof: runs hold replies and logs.\n*\n", "utf-8")
+        _hide_from_git(path)
+
+
+def make_originals_folder(parent: Path) -> Path:
+    """Create a folder for copies of the user's data, which only this user can read and git ignores."""
+    folder = Path(tempfile.mkdtemp(prefix=ORIGINALS_PREFIX, dir=parent))
+    try:
+        _hide_from_git(folder)
+    except BaseException:
+        shutil.rmtree(folder, ignore_errors=True)
+        raise
+    return folder
+
+
+def _hide_from_git(folder: Path) -> None:
+    (folder / ".gitignore").write_text("# Created by swarmproof: this holds replies, logs or data.\n*\n", "utf-8")
 
 
 def new_folder(root: Path, name: str) -> Path:

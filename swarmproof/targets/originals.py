@@ -9,13 +9,12 @@ import errno
 import os
 import shutil
 import stat
-import tempfile
 import threading
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from swarmproof.records.run_directory import ORIGINALS_PREFIX
+from swarmproof.records.run_directory import ORIGINALS_PREFIX, make_originals_folder
 
 #: What must stay free after the copy, for the node and the run's records.
 _SPARE_BYTES: Final = 64 << 20
@@ -78,10 +77,9 @@ class Originals:
 
     def _make(self) -> Path:
         self._require_room()
-        private = Path(tempfile.mkdtemp(prefix=ORIGINALS_PREFIX, dir=self._home))
+        private = make_originals_folder(self._home)
         name = self.folder.name or "data"
         try:
-            (private / ".gitignore").write_text("*\n", "ascii")
             self._copy_to(incomplete := private / (name + _INCOMPLETE_SUFFIX))
             incomplete.rename(private / name)
             _sync(private)

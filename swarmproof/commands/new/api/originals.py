@@ -24,7 +24,7 @@ from swarmproof.commands.new.api.recipe import Recipe, Refused
 from swarmproof.commands.new.api.session import Login, OwnSession
 from swarmproof.core.json_members import leaves
 from swarmproof.core.portable import system
-from swarmproof.records.run_directory import ORIGINALS_PREFIX
+from swarmproof.records.run_directory import make_originals_folder
 from swarmproof.workloads.ledger.request_paths import PLACEHOLDER
 from swarmproof.workloads.resources.api import Exchange, Unproved
 from swarmproof.workloads.resources.documents import is_empty, members, texts_in, texts_shown, value_at
@@ -192,8 +192,7 @@ class Originals:
         if self._private is None:
             self._made_folders = [one for one in (self._folder, *self._folder.parents) if not one.exists()]
             self._folder.mkdir(parents=True, exist_ok=True)
-            self._private = Path(tempfile.mkdtemp(prefix=ORIGINALS_PREFIX, dir=self._folder))
-            (self._private / ".gitignore").write_text("*\n", "ascii")
+            self._private = make_originals_folder(self._folder)
             self._say(f"existing objects are saved in {self._private} until it is known that no create replaces them")
         handle, name = tempfile.mkstemp(prefix="objects-", suffix=".json", dir=self._private)
         with os.fdopen(handle, "w", encoding="utf-8", errors="backslashreplace") as file:
