@@ -24,3 +24,8 @@ def text_of(value: object, convert: Callable[[Any], str] = repr) -> str:
         return convert(value)
     except Exception:
         return f"<{type(value).__name__}>"
+
+
+def without_locals(qualified_name: str) -> str:
+    """Return the name of a function or class without the functions in which it was defined."""
+    return qualified_name.rpartition("<locals>.")[2]

@@ -4,10 +4,10 @@ import socket
 from collections.abc import Sequence
 from pathlib import Path
 
+from swarmproof.core.network.local_hosts import leads_to_loopback
 from swarmproof.load.startup.jobs import STATED_TCP_VARIABLE
 from swarmproof.protocols.default_schemes import SCHEME_OF_SCENARIO
 from swarmproof.protocols.host_forms import with_scheme
-from swarmproof.records.run.traffic import is_loopback_host
 from swarmproof.supervisor.launcher.locust_process import Load
 from swarmproof.supervisor.launcher.scenarios import is_built_in
 from swarmproof.supervisor.load_hosts import environment_for, hosts_for, hosts_for_own, refuse_unrouted_host
@@ -132,7 +132,7 @@ def _check_literal_host(host: str | None, targets: Sequence[Target]) -> None:
 def _may_lead_to(targets: Sequence[Target], host: str | None) -> bool:
     """Whether it names only this machine and the hosts of these targets."""
     known = {"0.0.0.0", socket.gethostname().lower(), *(name for one in targets for name in _names_in(one.address))}
-    return all(name in known or name.endswith("localhost") or is_loopback_host(name) for name in _names_in(host or ""))
+    return all(name in known or name.endswith("localhost") or leads_to_loopback(name) for name in _names_in(host or ""))
 
 
 def _names_in(address: str) -> list[str]:

@@ -5,8 +5,8 @@ from typing import Any, NamedTuple
 
 lazy from requests.utils import DEFAULT_CA_BUNDLE_PATH
 
+from swarmproof.core.network.local_hosts import leads_to_loopback
 from swarmproof.load import options
-from swarmproof.load.fleet.distributed.loopback_targets import is_loopback
 
 
 class Trust(NamedTuple):
@@ -29,7 +29,7 @@ class Trust(NamedTuple):
             return True
         if self.insecure is not None:
             return not self.insecure
-        return not (_is_here(host) and (proxy_host is None or _is_here(proxy_host)))
+        return not (leads_to_loopback(host) and (proxy_host is None or leads_to_loopback(proxy_host)))
 
     @property
     def authorities(self) -> str:
@@ -42,7 +42,3 @@ class Trust(NamedTuple):
         if self.ca_file:
             return "check --tls-ca, or omit it and set insecure = True"
         return "use --tls-ca FILE, or set insecure = True"
-
-
-def _is_here(host: str) -> bool:
-    return is_loopback(host) or host in ("0.0.0.0", "::")  # a connection to these goes to loopback too

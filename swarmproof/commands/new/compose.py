@@ -11,6 +11,7 @@ from swarmproof.commands.new import plan
 from swarmproof.commands.new.fault_time import fault_time
 from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.commands.new.run_time import timing_lines
+from swarmproof.core.network.local_hosts import is_loopback
 from swarmproof.protocols.host_forms import without_tls
 from swarmproof.supervisor.plan.for_locustfile import toml_text
 from swarmproof.systems.compose.cli import USUAL_NAMES, Model, read_model
@@ -196,7 +197,7 @@ def choose_host(services: Model, hint: str, *, must_match: bool) -> tuple[_Port,
     number = url.port or (443 if url.scheme == "https" else 80)
     ports = [port for name, service in services.items() for port in _ports_of(name, service)]
     meant = [_Port(name, number) for name in services if name.lower() == url.hostname]
-    meant += [port for port in ports if port.published == str(number) and url.hostname in plan.THIS_MACHINE]
+    meant += [port for port in ports if port.published == str(number) and is_loopback(url.hostname or "")]
     if meant:
         port, scheme = meant[0], url.scheme if "://" in hint or _is_http(meant[0], services) else "tcp"
     elif must_match or not ports:

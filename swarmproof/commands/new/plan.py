@@ -9,9 +9,10 @@ from swarmproof.commands.new.class_schemes import schemes_in
 from swarmproof.commands.new.fault_time import fault_time
 from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.commands.new.run_time import timing_lines
+from swarmproof.core.network.local_hosts import is_loopback
 from swarmproof.protocols.host_forms import HostForm, Node, with_scheme
 from swarmproof.supervisor.plan.for_locustfile import LOCUSTFILE_SUFFIX, toml_text
-from swarmproof.targets.runtime.sockets.loopback import LOOPBACK, LOOPBACK_NAMES, port_of
+from swarmproof.targets.runtime.sockets.loopback import LOOPBACK, port_of
 
 DEFAULT_PORT: Final = 8000
 _FREE_PORT: Final = "{server.port}"
@@ -26,7 +27,6 @@ _OWN_PORTS: Final = (
     r"\s(?:-b|-S|--?bind|--?listen|--?addr|runserver)[ =]\S*:(\d{2,5})(?=\s|$)",
     r"(?:^|\s)[^-\s]\S*\s+(\d{4,5})(?=\s|$)",
 )
-THIS_MACHINE: Final = LOOPBACK_NAMES
 #: Locust's classes that bring a host and a port of their own.
 _INHERITED: Final[dict[str, dict[str, object]]] = {"MqttUser": {"host": "localhost", "port": 1883}}
 
@@ -183,7 +183,7 @@ def _find_server(locustfile: Path, command: str | None, given: str | None) -> _S
             port = _port_in(command, _OWN_PORTS) or port  # the host is a proxy in front of the command
         host = text if given or (form and form.scheme) else None if text else f"{scheme}://{LOOPBACK}:{DEFAULT_PORT}"
         return _Server(host if given or not other_schemes else None, port or DEFAULT_PORT, not (port or is_told))
-    is_here = form is not None and form.nodes[0].name.strip("[]") in THIS_MACHINE
+    is_here = form is not None and is_loopback(form.nodes[0].name)
     if form and form.scheme and not is_here:
         own_port = None  # 443 of a staging server says nothing about the command
     port = _port_in(command) or own_port

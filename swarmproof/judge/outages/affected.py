@@ -4,10 +4,10 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
+from swarmproof.core.network.local_hosts import leads_to_loopback
 from swarmproof.core.registry import Registry
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.run_info import RunInfo, TargetInfo
-from swarmproof.records.run.traffic import is_loopback_host
 
 #: The protocol whose operations are written down one by one, in the history.
 WITH_HISTORY: Final = "kv"
@@ -75,7 +75,7 @@ class Clients:
 
     def is_target(self, address: str) -> bool:
         """Whether a `host:port` is known to belong to a target."""
-        if is_loopback_host(address.rpartition(":")[0].strip("[]")):
+        if leads_to_loopback(address.rpartition(":")[0].strip("[]")):
             return any(self._listening_at(address)) or any(target.is_entered_at(address) for target in self._targets)
         return any(
             target.is_entered_at(address) or address in re.split("[/,@]", target.address) for target in self._targets

@@ -1,6 +1,7 @@
 """Finds the member of a target that listens at an address."""
 
-from swarmproof.records.run.traffic import UNIX, Traffic, address_of, host_and_port, is_loopback_host
+from swarmproof.core.network.local_hosts import leads_to_loopback
+from swarmproof.records.run.traffic import UNIX, Traffic, address_of, host_and_port
 
 
 class Addresses:
@@ -24,4 +25,4 @@ class Addresses:
 
     def is_local(self, address: str) -> bool:
         host = host_and_port(address)[0]
-        return address.startswith(UNIX) or is_loopback_host(host) or host in self._local_hosts
+        return address.startswith(UNIX) or leads_to_loopback(host) or host in self._local_hosts

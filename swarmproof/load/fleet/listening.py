@@ -19,7 +19,7 @@ from locust.runners import MasterRunner
 from locust.web import WebUI
 
 from swarmproof.core.fleet_key import KEY_VARIABLE
-from swarmproof.load.fleet.distributed.loopback_targets import is_loopback
+from swarmproof.core.network.local_hosts import is_loopback
 from swarmproof.load.fleet.joining.channel import exit_with_error, secure_channel
 from swarmproof.load.locust_adapter.channel.sockets import listen_on_ipv6_loopback, socket_of
 from swarmproof.load.locust_adapter.listeners import prepend_listener

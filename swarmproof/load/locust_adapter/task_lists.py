@@ -9,7 +9,7 @@ from typing import Any, Final
 from locust import MarkovTaskSet, SequentialTaskSet, TaskSet, User
 from locust.user.users import PytestUser
 
-from swarmproof.core.script_objects import attribute_of
+from swarmproof.core.script_objects import attribute_of, without_locals
 from swarmproof.load.tracking.internal_errors import bookkeeping
 from swarmproof.records.measurements.load_account import MAX_TASK_NAMES
 
@@ -26,7 +26,7 @@ def task_name(task: Any) -> str:
     name = task if isinstance(task, str) else str(attribute_of(task, "__qualname__", type(task).__qualname__))
     if type(task) is FunctionType and task.__name__ == LAMBDA:
         name += _place_of(task.__code__)
-    return name.rpartition("<locals>.")[2]
+    return without_locals(name)
 
 
 @lru_cache(maxsize=MAX_TASK_NAMES)

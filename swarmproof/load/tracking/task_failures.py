@@ -4,6 +4,7 @@ from time import monotonic_ns
 
 from greenlet import getcurrent
 
+from swarmproof.core.script_objects import without_locals
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.tracking.exception_state import exception_state
 from swarmproof.load.tracking.greenlet_state import GreenletState, greenlet_state
@@ -28,7 +29,7 @@ def _count_place(state: GreenletState, operation: str, second: int) -> None:
         return
     lane, groups = state.lane, tuple(clock.name for clock in state.group_clocks)
     names = lane.task if lane else "", lane.sequence.task.__qualname__ if lane and lane.sequence else ""
-    failure = TaskFailure(operation, state.life.class_name, *(name.rpartition("<locals>.")[2] for name in names))
+    failure = TaskFailure(operation, state.life.class_name, *map(without_locals, names))
     recorder.evidence.failure_places.count(FailurePlace(failure, groups), second)
 
 

@@ -103,11 +103,6 @@ def addresses_in_host(host: str) -> set[str]:
     return {address_of(name, int(port)) if port.isdecimal() else address for address, name, port in pairs}
 
 
-def is_loopback_host(host: str) -> bool:
-    """A connection to the unspecified address goes to loopback too."""
-    return host.startswith("127.") or host in ("::1", "::", "0.0.0.0")
-
-
 def write_traffic(run: RunDirectory, traffic: Traffic) -> None:
     write_atomically(run.file(TRAFFIC_JSON), json.dumps(TRAFFIC_FORMAT.stamp(asdict(traffic))) + "\n")
 

@@ -3,10 +3,11 @@
 from statistics import median
 from typing import Final
 
+from swarmproof.core.network.local_hosts import leads_to_loopback
 from swarmproof.core.units import US_PER_S
 from swarmproof.judge.checks.delivery.lateness import large_lateness
 from swarmproof.records.measurements.latency import LatencyStore
-from swarmproof.records.run.traffic import host_and_port, is_loopback_host
+from swarmproof.records.run.traffic import host_and_port
 
 #: The waits of two runs on an equally busy machine differ by less than this factor.
 _CLEARLY_BUSIER: Final = 1.5
@@ -33,4 +34,4 @@ def _usual_wait_us(store: LatencyStore) -> float:
 
 def _has_only_local_servers(store: LatencyStore) -> bool:
     addresses = [address for account in store.evidence.load.classes.values() for address in account.addresses]
-    return bool(addresses) and all(is_loopback_host(host_and_port(address)[0]) for address in addresses)
+    return bool(addresses) and all(leads_to_loopback(host_and_port(address)[0]) for address in addresses)

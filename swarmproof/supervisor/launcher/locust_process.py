@@ -17,11 +17,12 @@ from typing import Any, Final, cast
 from swarmproof.core.exit_codes import EXIT_THRESHOLD
 from swarmproof.core.fleet_key import key_environment
 from swarmproof.core.machine_errors import failure_in
+from swarmproof.core.network.local_hosts import is_loopback
 from swarmproof.core.redaction import environment_for_children
 from swarmproof.core.redaction.logs import are_logs_private
 from swarmproof.core.redaction.sent.folder import FOLDER_VARIABLE, RELAY_VARIABLE, SENT_SECRETS
 from swarmproof.core.redaction.shared_logins import LOGINS_VARIABLE, collect_logins
-from swarmproof.load.fleet.distributed.loopback_targets import ADVICE, is_loopback, loopback_ports
+from swarmproof.load.fleet.distributed.loopback_targets import ADVICE, loopback_ports
 from swarmproof.load.fleet.joining.address import worker_command
 from swarmproof.load.fleet.joining.files import words_in
 from swarmproof.load.fleet.joining.messages import SUPPLIES_VARIABLE, Supplies

@@ -24,6 +24,7 @@ from swarmproof.core.exit_codes import (
     EXIT_UNKNOWN,
     EXIT_VALID,
 )
+from swarmproof.core.machine_errors import cannot_write
 from swarmproof.core.redaction import redact
 from swarmproof.faults.schedule import FaultSpec
 from swarmproof.load.startup.script_output import HOST_MARK
@@ -331,4 +332,4 @@ class Series:
         try:
             write_atomically(self._junit, render_single_case(self._command, verdict or "unknown", reason))
         except OSError as error:
-            self._printer.warn(f"cannot write {self._junit}: {error.strerror or error}")
+            self._printer.warn(cannot_write(self._junit, error))

@@ -11,6 +11,7 @@ from typing import Any, Final, NamedTuple
 from urllib.parse import quote
 
 from swarmproof.core.exit_codes import EXIT_INVALID, EXIT_THRESHOLD, EXIT_VALID
+from swarmproof.core.machine_errors import cannot_write
 from swarmproof.core.portable import system
 from swarmproof.core.portable.text import relative_path
 from swarmproof.core.redaction import redact, redact_data
@@ -181,7 +182,7 @@ def write_summary(summary: Summary, folder: Path, also_markdown: Path | None) ->
             write = markdown.write_markdown if path == also_markdown else write_atomically
             write(path, text)
         except OSError as error:
-            yield f"cannot write {path}: {error.strerror or error}"
+            yield cannot_write(path, error)
 
 
 def as_json_text(summary: Summary) -> str:

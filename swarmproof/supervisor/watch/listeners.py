@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Final
 
+from swarmproof.core.network.local_hosts import leads_to_loopback
 from swarmproof.records.run.traffic import (
     BY_OTHER_PROCESS,
     BY_UDP,
@@ -15,7 +16,6 @@ from swarmproof.records.run.traffic import (
     Listener,
     address_of,
     host_and_port,
-    is_loopback_host,
 )
 from swarmproof.targets.base import Target
 from swarmproof.targets.network.links import LinkPlan
@@ -85,7 +85,7 @@ class Listeners:
         # Without an endpoint, the address is only what the users are given, which may be another server's.
         for host, port in self._planned[name] if name in self._is_certain or not ports else ():
             if str(port) not in ports:
-                is_here = host == "localhost" or is_loopback_host(host)
+                is_here = leads_to_loopback(host)
                 addresses.add(address_of("::" if is_here else host, port))
                 hidden.add(BY_OTHER_PROCESS if is_here else NOT_LOCAL)
         if not isinstance(self.nodes[name], ChildProcess):

@@ -15,6 +15,7 @@ from typing import Any, Final, NamedTuple, Protocol
 
 import psutil
 
+from swarmproof.core.network.local_hosts import leads_to_loopback
 from swarmproof.records.hops import ServiceLayout
 from swarmproof.records.run.traffic import (
     LOAD,
@@ -22,7 +23,6 @@ from swarmproof.records.run.traffic import (
     Traffic,
     address_of,
     host_and_port,
-    is_loopback_host,
     write_traffic,
 )
 from swarmproof.records.run_directory import RunDirectory
@@ -89,7 +89,7 @@ class _Namespace:
     def address(self, host: bytes, port: int) -> str:
         """As other namespaces would write it."""
         address = _address(host, port)
-        is_own = self.host and port in self.ports and is_loopback_host(host_and_port(address)[0])
+        is_own = self.host and port in self.ports and leads_to_loopback(host_and_port(address)[0])
         return address_of(self.host, port) if is_own else address
 
 
@@ -218,7 +218,7 @@ class TrafficWatch:
                 self._listeners.members(),
                 self._flows.take(),
                 self._unobserved,
-                sorted(host for host in self._local_hosts if not is_loopback_host(host)),
+                sorted(host for host in self._local_hosts if not leads_to_loopback(host)),
                 sorted(self._other_listeners),
                 self._overflow_ns,
                 self._load_uses_udp,
@@ -406,5 +406,5 @@ class TrafficWatch:
         """Whether the client's end is in none of the namespaces."""
         host = host_text(packed)
         return not (
-            is_loopback_host(host) or host in self._local_hosts or any(host == one.host for one in self._namespaces)
+            leads_to_loopback(host) or host in self._local_hosts or any(host == one.host for one in self._namespaces)
         )

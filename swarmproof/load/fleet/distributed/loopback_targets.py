@@ -1,6 +1,5 @@
 """Detects workers on other machines that would send a loopback target's load to their own 127.0.0.1."""
 
-import ipaddress
 import os
 import socket
 from collections.abc import Iterable
@@ -14,13 +13,6 @@ if TYPE_CHECKING:
     from locust.env import Environment
 
 ADVICE: Final = "start the workers on the master's machine, or load an address that they can reach"
-
-
-def is_loopback(host: str) -> bool:
-    try:
-        return ipaddress.ip_address(host.strip("[]")).is_loopback
-    except ValueError:
-        return host == "localhost"
 
 
 def loopback_ports(addresses: Iterable[str]) -> list[int]:

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.core.machine_errors import cannot_write
 from swarmproof.core.redaction import redact, redact_data
 from swarmproof.judge.outages.ending import MIN_CLOSING_S
 from swarmproof.records.run_directory import write_atomically
@@ -219,5 +220,5 @@ class _Shrinking:
                 write_atomically(file, f"# {printable(redact(self._finding.kind))}: {rate}\n{text}")
                 files.append(file)
             except OSError as error:
-                problems.append(f"cannot write {file}: {error.strerror or error}")
+                problems.append(cannot_write(file, error))
         return files, problems

@@ -8,9 +8,10 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from typing import Final
 
+from swarmproof.core.network.local_hosts import leads_to_loopback
 from swarmproof.records.hops import Hop, HopInstances, HopLog, HopRow, ServiceLayout
 from swarmproof.records.run.internal_errors import line_of
-from swarmproof.records.run.traffic import LOAD, UNIDENTIFIED, UNIX, Listener, host_and_port, is_loopback_host
+from swarmproof.records.run.traffic import LOAD, UNIDENTIFIED, UNIX, Listener, host_and_port
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.store_activity import StoreActivity
 from swarmproof.supervisor.watch.hops.connections import Connection
@@ -81,7 +82,7 @@ class Routes:
 
     def _find(self, caller: str, address: str) -> Route | None:
         host, port = host_and_port(address)
-        is_local = is_loopback_host(host) or host in self._local_hosts
+        is_local = leads_to_loopback(host) or host in self._local_hosts
         listeners = self._by_address.get(address) or (self._by_port.get(port) if is_local else None) or [""]
         callee = self._targets.get(listeners[-1])
         member = listeners[0] if len(set(listeners)) == 1 else ""  # instances can share a port

@@ -27,7 +27,7 @@ from swarmproof.load.locust_adapter.http_clients.response_classes import set_res
 from swarmproof.load.rehearsal.hooks import Rehearsal, note_read, noting_login
 from swarmproof.load.script.observers import is_observing, observing
 from swarmproof.workloads.ledger.readers.read_trace import Trace
-from swarmproof.workloads.ledger.readers.trusting import TrustingSession, host_of, trust_of, users_verify
+from swarmproof.workloads.ledger.readers.trusting import TrustingSession, hosts_with_ca, users_verify
 
 #: For one request, and for a reader that neither gets a response nor yields a value.
 STALL_S: Final = 30.0
@@ -78,12 +78,6 @@ def use_prior_knowledge(session: requests.Session, url: str) -> None:
         session.mount(f"http://{urlsplit(url).netloc.rpartition('@')[2]}/", Http2Adapter())
 
 
-def _ca_files(environment: Environment) -> dict[str, str]:
-    """Return the file of `--tls-ca` by the hosts that HTTP users verify with it."""
-    trusts = ((user, trust_of(user, environment)) for user in environment.user_classes)
-    return {host_of(user, environment): trust.ca_file for user, trust in trusts if trust and trust.ca_file}
-
-
 def has_call_client(user_class: Any) -> bool:
     """Whether its client is a `CallClient`. Importing that class would add command-line options."""
     return hasattr(getattr(user_class, "client_class", None), "serve_reader")
@@ -127,7 +121,7 @@ class ReadClient(TrustingSession):
         self.verify = users_verify(environment, self.base_url, is_named=host is not None)
         if self.verify is not True:
             warnings.simplefilter("once", InsecureRequestWarning)  # urllib3 repeats it for each request
-        self._ca_files = _ca_files(environment)
+        self._trust_by_host = hosts_with_ca(environment)
         for user_class in users:
             if getattr(user_class, "http2", False) is True:
                 use_prior_knowledge(self, str(environment.host or user_class.host))
@@ -234,8 +228,8 @@ class ReadClient(TrustingSession):
                     f"{label}: the users have no single HTTP host", next_step="pass host= or use a full URL"
                 )
             url = f"{self.base_url}/{url.removeprefix('/')}"
-        if ca_file := self._ca_files.get(urlsplit(url).netloc):
-            options.setdefault("verify", ca_file)
+        if trust := self._trust_by_host.get(urlsplit(url).netloc):
+            options.setdefault("verify", trust)
         while True:
             began_ns = time.monotonic_ns()
             try:

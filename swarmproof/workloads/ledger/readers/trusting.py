@@ -22,6 +22,12 @@ def host_of(user_class: Any, environment: Environment) -> str:
     return urlsplit(str(environment.host or user_class.host)).netloc
 
 
+def hosts_with_ca(environment: Environment) -> dict[str, Trust]:
+    """Return the `Trust` of each host that the users verify with `--tls-ca`."""
+    trusts = ((user, trust_of(user, environment)) for user in environment.user_classes)
+    return {host_of(user, environment): trust for user, trust in trusts if trust and trust.ca_file}
+
+
 def users_verify(environment: Environment, base_url: str, *, is_named: bool) -> Trust | bool:
     """Return `verify` for a session beside the users. `is_named`: the script has chosen its host with `host=`."""
     users = [user for user in environment.user_classes if host_of(user, environment) == urlsplit(base_url).netloc]
