@@ -27,7 +27,7 @@ from typing import Any, ClassVar, Final, Protocol
 from swarmproof.client.base import Client, first_difference
 from swarmproof.client.calls.answers import Answer
 from swarmproof.client.calls.client import CallClient
-from swarmproof.client.calls.hooks import PushHooks
+from swarmproof.client.connections.hooks import PushHooks
 from swarmproof.client.connections.request_ids import JSON_BITS, SmallIds, json_request_ids, needs_small_ids
 from swarmproof.client.connections.session import CodecSession, Session
 from swarmproof.client.connections.transport import Endpoint

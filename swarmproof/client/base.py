@@ -12,24 +12,23 @@ response raises nothing either. Only in `on_connect` and in a ledger's reader do
 import copy
 from collections.abc import Callable, Collection
 from time import monotonic_ns
-from typing import Any, ClassVar, Final, Self
+from typing import Any, ClassVar, Final, Protocol, Self
 
 import gevent
 from gevent import getcurrent
 lazy from locust import User
 
-from swarmproof.client.calls.connector import Connector
-from swarmproof.client.calls.hooks import defines
-from swarmproof.client.calls.outcomes import outcome_of
-from swarmproof.client.calls.start_requests import watch_task_sets
 from swarmproof.client.connections.base import BaseConnection
 from swarmproof.client.connections.call import Call
 from swarmproof.client.connections.connection import Connection
+from swarmproof.client.connections.connector import Connector
 from swarmproof.client.connections.failover import Failover
+from swarmproof.client.connections.hooks import defines
 from swarmproof.client.connections.request_ids import IdSpace, request_ids
 from swarmproof.client.connections.session import Session
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.connections.user_url import UserUrl
+from swarmproof.client.outcomes import outcome_of
 from swarmproof.client.recording.expectations import ANY
 from swarmproof.client.recording.failures import (
     CheckFailed,
@@ -41,6 +40,7 @@ from swarmproof.client.recording.failures import (
     allow_error,
 )
 from swarmproof.client.recording.requests import Recording
+from swarmproof.client.recording.start_requests import watch_task_sets
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load import options
 from swarmproof.load.fleet.listening import protect_ports
@@ -53,7 +53,6 @@ from swarmproof.load.tracking.call_log import LISTENERS, CallLog, current_log
 from swarmproof.load.tracking.latest_reply import LATEST_REPLY
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.measurements.roles import Role
-lazy from swarmproof.client.calls.answers import LongExchange
 
 options.offer("receive_times")
 protect_ports()
@@ -81,6 +80,12 @@ class Busy(ServerRefused):
 
     def __init__(self) -> None:
         super().__init__("server busy", busy=True)
+
+
+class OwnExchange(Protocol):
+    """Sends a request that does not end with one reply, and waits for it (`calls.answers.LongExchange`)."""
+
+    def run(self, name: str, data: bytes, call: Call, sent: Any, expect: Any) -> tuple[Any, RequestFailure | None]: ...
 
 
 class _Unscheduled(Pace):
@@ -281,7 +286,7 @@ class Client(BaseClient):
         expect: Any = ANY,
         allow_errors: Collection[int | str] = (),
         observer: CallLog | None = None,  # CPython speeds up calls only of functions without keyword-only parameters
-        exchange: LongExchange | None = None,
+        exchange: OwnExchange | None = None,
     ) -> Any | None:
         """Send `request`, wait for its reply and check it. Returns the reply, or None after recording a failure.
 

@@ -23,7 +23,7 @@ from locust.exception import StopTest, StopUser
 from locust.user.wait_time import constant
 
 from swarmproof.client.base import BaseClient, Client
-from swarmproof.client.calls.hooks import defines
+from swarmproof.client.connections.hooks import defines
 from swarmproof.client.connections.transport import Endpoint, client_context
 from swarmproof.client.connections.url_options import hide_secrets_of, take_tls
 from swarmproof.client.engine.connection import EngineConnection

@@ -15,7 +15,7 @@ from collections.abc import Mapping
 from typing import Any, ClassVar
 
 from swarmproof.client.base import Client
-from swarmproof.client.calls.hooks import ConnectionHooks
+from swarmproof.client.connections.hooks import ConnectionHooks
 from swarmproof.client.engine.connection import EngineConnection
 from swarmproof.client.payloads import Payloads
 from swarmproof.client.user import ProtocolUser

@@ -9,8 +9,8 @@ from tenacity import Retrying, retry_if_exception, stop_after_attempt, wait_expo
 lazy from locust import User
 
 from swarmproof.client.calls.checking import CheckingClient
-from swarmproof.client.calls.connection_counts import count_connection
 from swarmproof.client.connections.base import BaseConnection
+from swarmproof.client.connections.connection_counts import count_connection
 from swarmproof.client.connections.session import Session
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.recording.expectations import ANY

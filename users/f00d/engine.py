@@ -10,7 +10,7 @@ from bisect import bisect_left
 from time import monotonic_ns
 from typing import Any, Final
 
-from swarmproof.client.calls.connection_counts import count_connection
+from swarmproof.client.connections.connection_counts import count_connection
 from swarmproof.client.connections.session import Session
 from swarmproof.client.engine.descriptors import RECV_BYTES
 from swarmproof.client.engine.fast_path import FastPath, Times

@@ -21,7 +21,7 @@ from typing import Any, ClassVar
 from locust.env import Environment
 
 from swarmproof.client.base import Client
-from swarmproof.client.calls.hooks import is_usable
+from swarmproof.client.connections.hooks import is_usable
 from swarmproof.client.engine.connection import EngineConnection
 from swarmproof.client.recording.expectations import ANY
 from swarmproof.client.user import ProtocolUser

@@ -14,8 +14,8 @@ from swarmproof.client.connections.trust import Trust
 from swarmproof.client.recording.failures import RequestFailure
 from swarmproof.users.http.cookies import Cookies
 from swarmproof.users.http.messages.encoder import body_of, encoder_for
+from swarmproof.users.http.messages.streams import Stream
 from swarmproof.users.http.messages.urls import parse_base
-from swarmproof.users.http.streams import Stream
 from swarmproof.users.http.transport.connecting import Terms
 from swarmproof.users.http.transport.pool import Pool
 from swarmproof.users.http.transport.round_trips import RoundTrips, Trip

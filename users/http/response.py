@@ -28,8 +28,8 @@ from swarmproof.records.service.routes import Destination
 from swarmproof.users.http.cookies import cookies_of
 from swarmproof.users.http.messages.encoder import NO_BODY, Body, Template
 from swarmproof.users.http.messages.reader import Answer
+from swarmproof.users.http.messages.streams import MAX_UNREAD_BYTES, Stream, split_lines
 from swarmproof.users.http.reports import CaughtResponse, RequestReport
-from swarmproof.users.http.streams import MAX_UNREAD_BYTES, Stream, split_lines
 
 _WITHOUT_CATCH = (
     "If you want to change the state of the request, you must pass catch_response=True. "

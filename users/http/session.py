@@ -15,9 +15,9 @@ from geventhttpclient.header import Headers
 from swarmproof.client.connections.call import Call
 from swarmproof.client.recording.failures import ConnectFailed, ConnectionLost, ReplyTimeout, RequestFailure
 from swarmproof.load.locust_adapter.http_clients.diversions import destination_of, with_passed_pages
-from swarmproof.load.locust_adapter.http_clients.hidden_failures import IDLE_FROM_NS, observe_resend
 from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS, intercept, note_response
 from swarmproof.load.tracking.call_log import LISTENERS, OBSERVERS, log_for
+from swarmproof.load.tracking.hidden_failures import IDLE_FROM_NS, observe_resend
 from swarmproof.load.tracking.latest_reply import LATEST_REPLY
 from swarmproof.load.tracking.redirect_steps import FOLLOWING, count_step
 from swarmproof.load.tracking.stream_life import never_began

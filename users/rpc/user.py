@@ -6,9 +6,9 @@ from typing import Any, ClassVar, Final
 from swarmproof.client.base import BaseClient, hurries
 from swarmproof.client.calls.answers import Answer
 from swarmproof.client.calls.client import CallClient
-from swarmproof.client.calls.hooks import PushHooks
 from swarmproof.client.connections.batched import BatchedConnection
 from swarmproof.client.connections.connection import Connection
+from swarmproof.client.connections.hooks import PushHooks
 from swarmproof.client.connections.request_ids import SmallIds
 from swarmproof.client.connections.session import Session
 from swarmproof.client.connections.transport import Endpoint

@@ -22,7 +22,7 @@ from swarmproof.users.kv.client import ReadFailed
 from swarmproof.users.kv.cluster import Cluster, Node
 
 if TYPE_CHECKING:
-    from swarmproof.users.store.base import StoreBaseUser
+    from swarmproof.users.kv.user import KvUser
 
 # What a library may take to end a connection, which may be to a node that is gone.
 DISCONNECT_WITHIN_S: Final = 1.0
@@ -64,7 +64,7 @@ class Connections:
     """Opened when they are needed. `on_connect(started_ns, ended_ns, None)` hears of each."""
 
     def __init__(
-        self, user: StoreBaseUser, cluster: Cluster, access: Access, on_connect: Callable[[int, int, None], None]
+        self, user: KvUser, cluster: Cluster, access: Access, on_connect: Callable[[int, int, None], None]
     ) -> None:
         self._user = user
         self._cluster = cluster

@@ -9,7 +9,7 @@ import random
 from typing import Any, ClassVar, Final, NamedTuple
 
 from swarmproof.client.base import Client, first_difference
-from swarmproof.client.calls.hooks import ConnectionHooks
+from swarmproof.client.connections.hooks import ConnectionHooks
 from swarmproof.client.connections.session import Session
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.engine.connection import EngineConnection

@@ -29,7 +29,7 @@ from gevent.event import Event
 from swarmproof.client.base import Client
 from swarmproof.client.calls.answers import Answer
 from swarmproof.client.calls.client import CallClient
-from swarmproof.client.calls.hooks import PushHooks
+from swarmproof.client.connections.hooks import PushHooks
 from swarmproof.client.connections.request_ids import JSON_BITS, SmallIds, json_request_ids, needs_small_ids
 from swarmproof.client.connections.session import Session
 from swarmproof.client.connections.transport import Endpoint

@@ -18,7 +18,7 @@ lazy from locust import User
 from swarmproof.client.base import Client
 from swarmproof.client.calls.answers import Answer
 from swarmproof.client.calls.client import CallClient
-from swarmproof.client.calls.hooks import PushHooks
+from swarmproof.client.connections.hooks import PushHooks
 from swarmproof.client.connections.session import Session
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.recording.expectations import ANY

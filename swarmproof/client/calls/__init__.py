@@ -1,4 +1,5 @@
-"""The contract of TCP and WebSocket clients: `on_connect`, `expect=`, errors and pushes.
+"""What TCP and WebSocket clients add to `base.Client`: `expect=`, errors and pushes.
 
-`connector` prepares each connection, `client` checks replies, and `pushes` handles the messages that answer no request.
+`client` and `checking` check replies, `pushes` handles the messages that answer no request, and `answers` the requests
+that a push completes.
 """

@@ -4,21 +4,18 @@ import math
 from collections.abc import Callable, Collection
 from dataclasses import KW_ONLY, dataclass
 from time import monotonic_ns
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from gevent.event import Event
 
 from swarmproof.client.calls.backlogs import Arrival, Backlog
-from swarmproof.client.calls.pushes import PushFlood
+from swarmproof.client.calls.pushes import PushedClient, PushFlood
 from swarmproof.client.connections.call import Call
 from swarmproof.client.connections.opening import CLOSED_BY_SERVER
 from swarmproof.client.recording.expectations import ANY, is_match
 from swarmproof.client.recording.failures import ConnectionLost, ReplyTimeout, RequestFailure, allow_error
 from swarmproof.core.units import NS_PER_S
 from swarmproof.protocols.calls.messages import Push, Reply, StreamEnd
-
-if TYPE_CHECKING:
-    from swarmproof.client.calls.client import CallClient
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,10 +58,25 @@ class AnswerTimeout(ReplyTimeout):
         RequestFailure.__init__(self, f"no {push} {'matched' if saw_others else 'came'} within the timeout")
 
 
+class _AnsweredClient(PushedClient, Protocol):
+    """What a long exchange needs of its `CallClient`."""
+
+    last_sent_ns: int
+    timeout_s: float
+
+    def as_push(self, name: str, reply: Any) -> Push: ...
+
+    def check_reply_to(
+        self, request_id: Any, name: str, reply: Any, sent: Any, expect: Any
+    ) -> RequestFailure | None: ...
+
+    def switch_node(self) -> None: ...
+
+
 class LongExchange:
     """Sends one request with `answer=` or `stream=True`, and waits for it. `Client.perform` records it."""
 
-    def __init__(self, client: CallClient, answer: Answer | None, *, is_stream: bool, has_reply: bool) -> None:
+    def __init__(self, client: _AnsweredClient, answer: Answer | None, *, is_stream: bool, has_reply: bool) -> None:
         if not isinstance(answer, Answer | None):
             raise TypeError("answer= must be a swarmproof.Answer, such as Answer('done', match={'ref': ref})")
         if not isinstance(is_stream, bool):

@@ -10,9 +10,9 @@ lazy from locust import User
 
 from swarmproof.client.calls.answers import Answer, LongExchange
 from swarmproof.client.calls.checking import CheckingClient
-from swarmproof.client.calls.connection_counts import note_expected_pushes
 from swarmproof.client.calls.pushes import Inbox, Pushes
 from swarmproof.client.connections.call import Call
+from swarmproof.client.connections.connection_counts import note_expected_pushes
 from swarmproof.client.connections.opening import CLOSED_BY_SERVER
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.recording.check_answers import error_in
@@ -54,7 +54,7 @@ class CallClient(CheckingClient):
         super().__init__(user, endpoint)
         allow_long_integers()
         self.recording.has_streams = self.has_streams
-        self.inbox = Inbox(self)
+        self.inbox: Inbox = Inbox(self)
         self.connection.on_push = self.inbox.deliver
         #: Whether the user's `check(sent, received)` examines each reply.
         self._has_check = False

@@ -4,22 +4,22 @@ import weakref
 from collections.abc import Callable
 from operator import attrgetter
 from time import monotonic_ns
-from typing import TYPE_CHECKING, Any, Final, Self
+from typing import Any, Final, Protocol, Self
 
 import gevent
 from gevent.event import Event
 
 from swarmproof.client.calls.backlogs import Arrival, Backlog, UnreadPushes
+from swarmproof.client.connections.base import BaseConnection
+from swarmproof.client.connections.connector import Connector
 from swarmproof.client.recording.failures import RequestFailure, ServerError, SetupFailed, UserCodeRaised
+from swarmproof.client.recording.requests import Recording
 from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.load.scheduling.timing.kernel_times import clocks
+from swarmproof.load.scheduling.timing.pace import Pace
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.protocols.calls.messages import Push, StreamEnd
 from swarmproof.records.measurements.request_names import MAX_NAMES
-
-if TYPE_CHECKING:
-    from swarmproof.client.calls.answers import LongExchange
-    from swarmproof.client.calls.client import CallClient
 
 #: Of pushes that a script has yet to take. One reader may hold far more than each of thousands of users.
 MAX_WAITING_BYTES: Final = 4 << 20
@@ -39,6 +39,38 @@ class PushFlood(RequestFailure):
     """The server pushes more than the client or the script can take."""
 
 
+class PushedClient(Protocol):
+    """What pushes need of their `CallClient`."""
+
+    user: Any
+    connection: BaseConnection
+    connector: Connector
+    inbox: Inbox
+    pace: Pace
+    has_sent_at: bool
+    last_failure: RequestFailure | None
+
+    @property
+    def push_recording(self) -> Recording: ...
+
+    @property
+    def latest_request_ns(self) -> int: ...
+
+    def row_of(self, push: Push) -> str: ...
+
+    def handle_push(self, row: str, push: Push) -> RequestFailure | None: ...
+
+    def is_listening_on(self, session: Any) -> bool: ...
+
+    def fail_listening(self, failure: RequestFailure) -> None: ...
+
+
+class _AwaitsPush(Protocol):
+    """A request that a push may complete."""
+
+    def offer(self, arrival: Arrival) -> None: ...
+
+
 class Pushes:
     """An iterator over the payloads of pushed messages. It ends with its timeout, subscription or connection."""
 
@@ -46,7 +78,7 @@ class Pushes:
     on_close: Callable[[], None] | None = None
 
     def __init__(
-        self, client: CallClient, name: str | None, timeout_s: float | None, stream: Any = None, session: Any = None
+        self, client: PushedClient, name: str | None, timeout_s: float | None, stream: Any = None, session: Any = None
     ) -> None:
         self._client, self._name, self._stream = client, name, stream
         self._deadline_ns = None if timeout_s is None else monotonic_ns() + int(timeout_s * 1e9)
@@ -159,7 +191,7 @@ class Inbox:
         "unread",
     )
 
-    def __init__(self, client: CallClient) -> None:
+    def __init__(self, client: PushedClient) -> None:
         self._client = client
         self._session: Any = None
         self._iterators: list[weakref.ref[Pushes]] = []
@@ -171,7 +203,7 @@ class Inbox:
         #: When each row last had a push. The limit of request names bounds their number.
         self._previous_by_row: dict[str, int] = {}
         #: The requests that wait for a push, oldest first.
-        self.exchanges: list[LongExchange] = []
+        self.exchanges: list[_AwaitsPush] = []
         self.lanes = [client]
         self.unread = UnreadPushes()
         _INBOXES.add(self)

@@ -51,11 +51,10 @@ from swarmproof.load.tracking.user_life import life_of, sender_of
 from swarmproof.protocols.calls.messages import Push
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.frames import TRUNCATED
+lazy from swarmproof.client.connections.user_url import UserUrl
 
 if TYPE_CHECKING:
     import _socket
-
-    from swarmproof.client.connections.user_url import UserUrl
 
 # At close: time for replies that were under way to show themselves. Most servers close at once in answer to ours.
 DRAIN_S: Final = 0.25

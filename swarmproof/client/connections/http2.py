@@ -22,8 +22,8 @@ from swarmproof.client.recording.failures import (
     RequestFailure,
     ServerRefused,
 )
-from swarmproof.load.locust_adapter.http_clients.hidden_failures import was_closed_while_idle
 from swarmproof.load.scheduling.timing.departures import MOST_TOGETHER, departures_of_this_thread
+from swarmproof.load.tracking.hidden_failures import was_closed_while_idle
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.frames import TRUNCATED
 from swarmproof.protocols.http2.client import NOT_HTTP2, OPENING, ClientProtocol

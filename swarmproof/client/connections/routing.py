@@ -7,16 +7,29 @@ a reply of a protocol without ids         to the oldest request
 anything else                             to `Strays`, which reports it
 """
 
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from typing import Any, Protocol
 
+from swarmproof.client.connections.request_ids import IdSpace
 from swarmproof.client.connections.strays import Strays
 from swarmproof.client.connections.streams import AsPush, Streams
 from swarmproof.client.connections.unclaimed_errors import UnclaimedErrors, mark_uncertain
 from swarmproof.client.recording.failures import ConnectionLost, RequestFailure, ServerError, ServerRefused
 from swarmproof.protocols.calls.messages import NO_REQUEST, ErrorReply, Push, is_error_without_id
 
-if TYPE_CHECKING:
-    from swarmproof.client.connections.base import BaseConnection
+
+class _RoutedConnection(Protocol):
+    """What a router needs of its connection."""
+
+    ids: IdSpace
+    is_open: bool
+    on_push: Callable[[Push, int, bool], None] | None
+
+    @property
+    def has_answered(self) -> bool: ...
+
+    @property
+    def last_id(self) -> int: ...
 
 
 class Router:
@@ -37,7 +50,7 @@ class Router:
             self._strays.streams = Streams(self._strays.number_of, as_push)
         return self._strays.streams
 
-    def route(self, connection: BaseConnection, reply: Any, size_bytes: int = 0, follows_reply: bool = False) -> Any:
+    def route(self, connection: _RoutedConnection, reply: Any, size_bytes: int = 0, follows_reply: bool = False) -> Any:
         """Remove and return the waiting request that a message answers, or deliver it elsewhere and return None.
 
         `follows_reply`: the same read has brought a reply whose caller has not run yet.

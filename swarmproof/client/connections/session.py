@@ -8,7 +8,7 @@ and name nothing (a raw `ACK`).
 """
 
 from collections.abc import Callable, Sequence
-from typing import Any, NamedTuple, Protocol
+from typing import Any, Protocol
 
 from swarmproof.client.recording.failures import RequestFailure
 from swarmproof.core.redaction import redact
@@ -29,17 +29,6 @@ class Codec(Protocol):
     error: Any
 
     def receive_data(self, data: bytes) -> Sequence[Any]: ...
-
-
-class Stray(NamedTuple):
-    """What broke the protocol outside the check of one reply."""
-
-    kind: str  # of swarmproof.records.measurements.violations, or an observation about ids
-    detail: str
-    request_id: Any
-    got: bytes
-    connection: str
-    request_fails: bool  # a request fails (or has failed) with it: it must not be counted twice
 
 
 class Session:

@@ -19,8 +19,9 @@ from time import monotonic_ns
 from typing import Any, Final
 
 from swarmproof.client.connections.request_ids import SMALL_BITS, IdSpace
-from swarmproof.client.connections.session import Session, Stray
+from swarmproof.client.connections.session import Session
 from swarmproof.client.connections.streams import Streams
+from swarmproof.client.recording.stray import Stray
 from swarmproof.protocols.calls.messages import Push, is_error_without_id
 from swarmproof.records.measurements.violations import CROSSED, DUPLICATE, LATE, MISSING, NOTIFICATION
 from swarmproof.records.run.load_kinds import CUT_IDS, UNRETURNED_IDS

@@ -1,17 +1,30 @@
 """Points each new connection of a TCP or WebSocket user at the URL that its script has chosen."""
 
-from typing import TYPE_CHECKING
+from typing import Any, Protocol
 
 from swarmproof.client.connections.failover import Failover
+from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.recording.failures import CertificateRefused, ConnectFailed
+from swarmproof.client.recording.requests import Recording
 from swarmproof.load.options import OptionMistake
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.records.run.load_kinds import REFUSED_CERTIFICATE
 
-if TYPE_CHECKING:
-    from swarmproof.client.base import BaseClient
-    from swarmproof.client.connections.base import BaseConnection
+
+class _UrlClient(Protocol):
+    """The parts of a client that depend on its user's URL."""
+
+    user: Any
+    failover: Failover | None
+    recording: Recording
+
+
+class _UrlConnection(Protocol):
+    """The parts of a connection that depend on it."""
+
+    endpoint: Endpoint
+    failover: Failover | None
 
 
 class UserUrl:
@@ -19,12 +32,12 @@ class UserUrl:
 
     __slots__ = ("_client", "nodes")
 
-    def __init__(self, client: BaseClient, nodes: tuple[tuple[str, int], ...]) -> None:
+    def __init__(self, client: _UrlClient, nodes: tuple[tuple[str, int], ...]) -> None:
         self._client = client
         #: The addresses of the latest URL, if it lists several.
         self.nodes = nodes
 
-    def apply(self, connection: BaseConnection) -> None:
+    def apply(self, connection: _UrlConnection) -> None:
         """Prepare the next attempt to connect. Raises ConnectFailed for an invalid URL."""
         client = self._client
         try:

@@ -31,7 +31,7 @@ class Request:
     # Defaults of the class: most requests never set these, and setting ten attributes costs as much as sending.
     request_id: Any = None
     expected: Any = None
-    foretold: Any = None  # see swarmproof.users.websocket.rpc_engine
+    foretold: Any = None  # see swarmproof.users.websocket_rpc.engine
     caller: Any = None  # what the circuit breaker knows it by, if it is one of its trials
     call_ns = 0
     first_call_ns = 0

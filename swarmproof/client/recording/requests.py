@@ -20,32 +20,31 @@ import copy
 import time
 from collections.abc import Callable, Iterable
 from time import monotonic_ns
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from gevent import Timeout, getcurrent
 
-from swarmproof.client.calls.start_requests import StartRequests
-from swarmproof.client.connections.call import Call
-from swarmproof.client.connections.session import Stray
 from swarmproof.client.recording.breakers import breaker_of
 from swarmproof.client.recording.failures import ConnectFailed, RequestFailure, ScriptTimeout, UserCodeRaised
+from swarmproof.client.recording.start_requests import StartRequests
 from swarmproof.client.recording.statistics import Statistics, Tally, statistics_of
+from swarmproof.client.recording.stray import Stray
 from swarmproof.core.script_objects import attribute_of
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
-from swarmproof.load.locust_adapter.http_clients.hidden_failures import (
-    fail_afterwards,
-    observe_resend,
-    observe_unfinished_body,
-)
-from swarmproof.load.locust_adapter.http_clients.request_watches import WATCHES
 from swarmproof.load.locust_adapter.listeners import ENDINGS, feeds_statistics, listeners_of
 from swarmproof.load.scheduling.timing.pace import end_wait
 from swarmproof.load.tracking.call_log import OBSERVERS
 from swarmproof.load.tracking.call_outcomes import CallKind, CallOutcome
 from swarmproof.load.tracking.exception_state import exception_state
+from swarmproof.load.tracking.hidden_failures import (
+    fail_afterwards,
+    observe_resend,
+    observe_unfinished_body,
+)
 from swarmproof.load.tracking.internal_errors import bookkeeping, internal_errors
 from swarmproof.load.tracking.lineage import note_loss
 from swarmproof.load.tracking.recorder import RecordedStart, recorder
+from swarmproof.load.tracking.request_watches import WATCHES
 from swarmproof.load.tracking.stream_life import waiting_since_ns
 from swarmproof.load.tracking.task_failures import note_task_failure
 from swarmproof.load.tracking.user_life import count_request, fail_task, life_of, note_request_name, sender_of
@@ -75,6 +74,14 @@ UNASKED: Final = "unasked reply"
 #: Until a recording has found its user's. It is never told of a reply, so that its `working` stays empty.
 _NO_SERVICE: Final = UserService.unrecorded()
 _UNRECORDED: Final = UserService.unrecorded()
+
+
+class _Progress(Protocol):
+    """How far a request had come: the fields of its connection's `Call`."""
+
+    call_ns: int
+    return_ns: int
+    reply: Any
 
 
 class Recording:
@@ -465,7 +472,7 @@ class Recording:
         self,
         name: str,
         intended_ns: int,
-        call: Call,
+        call: _Progress,
         error: BaseException,
         *,
         call_ns: int = 0,

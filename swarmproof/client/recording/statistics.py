@@ -29,12 +29,12 @@ from numpy.typing import NDArray
 
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.load.locust_adapter.environment.state import EnvironmentState
-from swarmproof.load.locust_adapter.http_clients.request_watches import WATCHES
 from swarmproof.load.locust_adapter.statistics import log_batch
 from swarmproof.load.scheduling.timing.due_timer import somebody_is_awaited
 from swarmproof.load.scheduling.timing.loop_watchers import before_poll
 from swarmproof.load.tracking.internal_errors import bookkeeping
 from swarmproof.load.tracking.recorder import recorder
+from swarmproof.load.tracking.request_watches import WATCHES
 from swarmproof.records.measurements.histogram import count_distinct
 from swarmproof.records.measurements.latency import OK
 from swarmproof.records.measurements.latency_recorder import BY_CLIENT

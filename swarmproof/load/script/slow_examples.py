@@ -11,13 +11,13 @@ from heapq import nsmallest
 from operator import attrgetter
 from typing import Any, Final
 
-from swarmproof.load.locust_adapter.http_clients.request_watches import WATCHES, Candidate, RequestWatch
-from swarmproof.load.locust_adapter.http_clients.responses import first_byte_ns, header_value
+from swarmproof.load.locust_adapter.http_clients.responses import first_byte_ns, header_value, light_response
 from swarmproof.load.locust_adapter.task_lists import task_name
 from swarmproof.load.script.exchanges import RawExchange
 from swarmproof.load.script.failure_examples import example_of
 from swarmproof.load.script.split_times import SplitTimes
 from swarmproof.load.tracking.internal_errors import internal_errors
+from swarmproof.load.tracking.request_watches import WATCHES, Candidate, RequestWatch
 from swarmproof.records.examples.described_failure import DescribedFailure
 from swarmproof.records.examples.exchange import LINE_CHARS, REPLY_CHARS, safe_line
 from swarmproof.records.examples.stored import Example
@@ -39,6 +39,7 @@ class _WithoutReply(RawExchange):
 def start_watches(split: SplitTimes | None) -> None:
     """Begin a test."""
     RequestWatch.make_example, RequestWatch.detach_error = partial(_example, split), _detached
+    RequestWatch.detach_response = light_response
     RequestWatch.make_divider = split.adder if split else None
     for watch in WATCHES.values():
         watch.start()

@@ -8,8 +8,9 @@ from gevent.server import StreamServer
 
 from swarmproof.client.connections.call import Call
 from swarmproof.client.connections.connection import Connection
-from swarmproof.client.connections.session import Session, Stray
+from swarmproof.client.connections.session import Session
 from swarmproof.client.connections.transport import Endpoint
+from swarmproof.client.recording.stray import Stray
 from swarmproof.protocols.envelope import Envelope, EnvelopeCodec
 from swarmproof.users.envelope.session import EnvelopeSession
 

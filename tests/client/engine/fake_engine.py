@@ -7,11 +7,11 @@ from typing import Any
 
 from locust.env import Environment
 
-from swarmproof.client.connections.session import Stray
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.engine.state import Columns
 from swarmproof.client.recording.failures import RequestFailure
 from swarmproof.client.recording.statistics import Tally
+from swarmproof.client.recording.stray import Stray
 from swarmproof.users.envelope.engine import EnvelopeEngineConnection
 from swarmproof.users.envelope.user import EnvelopeClient
 

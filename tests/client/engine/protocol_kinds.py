@@ -10,7 +10,7 @@ from swarmproof.protocols.rpc import INTERNAL_ERROR
 from swarmproof.protocols.websocket import FIN_BINARY, FIN_TEXT, Binary, Text, WebSocketServer, unmasked_frame
 from swarmproof.users.f00d.user import F00DUser
 from swarmproof.users.websocket.echo import WebSocketEchoUser
-from swarmproof.users.websocket.rpc import WebSocketRpcUser
+from swarmproof.users.websocket_rpc.user import WebSocketRpcUser
 
 DEADLINE_S = 30.0
 

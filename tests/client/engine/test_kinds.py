@@ -19,7 +19,7 @@ from hypothesis import strategies as st
 from swarmproof.client.engine.stream import FIRST_TRIAL_REPLIES
 from swarmproof.client.recording.statistics import statistics_of
 from swarmproof.protocols.f00d import RAW_ACK
-from swarmproof.users.websocket.rpc import WebSocketRpcUser
+from swarmproof.users.websocket_rpc.user import WebSocketRpcUser
 from tests.client.engine.descriptors import bytes_to_read
 from tests.client.engine.protocol_kinds import DEADLINE_S, KINDS, Calls, Devices, Kind
 from tests.load.in_process import in_process

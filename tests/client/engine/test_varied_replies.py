@@ -27,8 +27,8 @@ from swarmproof.users.envelope.engine import EnvelopeEngineConnection
 from swarmproof.users.envelope.user import EnvelopeClient
 from swarmproof.users.f00d.engine import F00DEngineConnection
 from swarmproof.users.f00d.user import F00DClient
-from swarmproof.users.websocket.rpc import WebSocketRpcClient
-from swarmproof.users.websocket.rpc_engine import WebSocketRpcEngineConnection
+from swarmproof.users.websocket_rpc.engine import WebSocketRpcEngineConnection
+from swarmproof.users.websocket_rpc.user import WebSocketRpcClient
 from tests.client.engine.descriptors import Served, bytes_to_read
 from tests.client.engine.fake_engine import AtOnce
 

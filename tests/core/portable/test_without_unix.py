@@ -34,7 +34,7 @@ GUARDED = {
     "load/fleet/distributed/sent_secrets.py": {"os.register_at_fork"},
     "load/locust_adapter/connections/stock_clients.py": {"select.POLLIN"},
     "load/locust_adapter/fast_requests/pools.py": {"select.POLLIN"},
-    "load/locust_adapter/http_clients/hidden_failures.py": {"import fcntl"},
+    "load/tracking/hidden_failures.py": {"import fcntl"},
     "load/locust_adapter/http_clients/unread_replies.py": {"select.POLLIN"},
     "load/locust_adapter/membership/forks.py": {"os.kill", "os.WNOHANG", "signal.SIGKILL"},
     "load/scheduling/timing/due_timer.py": {"os.O_CLOEXEC", "os.O_NONBLOCK"},

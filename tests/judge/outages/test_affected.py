@@ -9,8 +9,8 @@ from swarmproof.users.envelope.user import EnvelopeClient
 from swarmproof.users.f00d.user import F00DClient
 from swarmproof.users.kv.raft import RaftKvClient
 from swarmproof.users.websocket.echo import WebSocketEchoClient
-from swarmproof.users.websocket.rpc import WebSocketRpcClient
 from swarmproof.users.websocket.tools import WebSocketToolsClient
+from swarmproof.users.websocket_rpc.user import WebSocketRpcClient
 from tests.judge.outages.cases.targets import target
 
 MIXED = ("envelope connect", "envelope echo", "f00d toggle", "kv append", "kv get", "rpc echo", "websocket echo text")

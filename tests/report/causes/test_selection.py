@@ -7,10 +7,10 @@ import pytest
 from requests import Response
 
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
-from swarmproof.load.locust_adapter.http_clients.request_watches import WATCHES, Candidate
 from swarmproof.load.script.slow_examples import prepare_slow_examples, start_watches, take_slow_examples
 from swarmproof.load.script.split_times import SplitTimes
 from swarmproof.load.tracking.recorder import recorder
+from swarmproof.load.tracking.request_watches import WATCHES, Candidate
 from swarmproof.records.breakdown.split import MAX_VALUES, SplitWriter
 from swarmproof.records.examples.slowest import SlowestSelection, read_slowest, slowest_by_name
 from swarmproof.records.run_directory import RunDirectory

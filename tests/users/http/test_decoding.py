@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 from swarmproof.users.http import FastHttpUser
 from swarmproof.users.http.failures import TooLarge, Undecodable
 from swarmproof.users.http.messages.decoding import decode, decoder_of, pieces
-from swarmproof.users.http.streams import Stream
+from swarmproof.users.http.messages.streams import Stream
 from tests.load.in_process import in_process
 from tests.users.http.servers import Scripted, ok
 

@@ -9,7 +9,7 @@ from swarmproof.load.scheduling.timing.departures import departures_of_this_thre
 from swarmproof.locustfiles.websocket_rpc import WebSocketRpc
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.records.measurements.violations import PAYLOAD, SHAPE
-from swarmproof.users.websocket.rpc import WebSocketRpcClient
+from swarmproof.users.websocket_rpc.user import WebSocketRpcClient
 from swarmproof.workloads.ledger.readers.read_client import ReadClient
 from tests.load.in_process import in_process
 from tests.users.rpc.guests.websocket import Guest, answering, run_until, violations

@@ -8,8 +8,8 @@ import pytest
 from websockets.sync.server import ServerConnection
 
 from swarmproof.users.websocket.echo import WebSocketEchoUser
-from swarmproof.users.websocket.rpc import WebSocketRpcUser
 from swarmproof.users.websocket.tools import WebSocketToolsUser
+from swarmproof.users.websocket_rpc.user import WebSocketRpcUser
 from tests.load.in_process import in_process
 from tests.users.websocket_users.peers import answer_tool_calls, echo, serving
 

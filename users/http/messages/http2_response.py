@@ -14,7 +14,7 @@ from swarmproof.users.http.ids import is_echoed
 from swarmproof.users.http.messages.decoding import too_large
 from swarmproof.users.http.messages.http2_messages import head_from
 from swarmproof.users.http.messages.reader import Answer
-from swarmproof.users.http.streams import Stream
+from swarmproof.users.http.messages.streams import Stream
 
 
 class ResponseReader(Exchange):

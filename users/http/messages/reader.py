@@ -27,7 +27,7 @@ from swarmproof.protocols.http_parsing.heads import (
 )
 from swarmproof.users.http.ids import is_echoed
 from swarmproof.users.http.messages.decoding import too_large
-from swarmproof.users.http.streams import Stream
+from swarmproof.users.http.messages.streams import Stream
 
 # No server writes so much of itself: it is not HTTP what comes there.
 MAX_HEAD_BYTES: Final = 262_144

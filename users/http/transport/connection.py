@@ -18,17 +18,17 @@ from swarmproof.client.connections.strays import OnStray
 from swarmproof.client.connections.transport import Endpoint, TlsFilter
 from swarmproof.client.recording.failures import ConnectionLost, RequestFailure
 from swarmproof.core.units import NS_PER_S
-from swarmproof.load.locust_adapter.http_clients.hidden_failures import (
+from swarmproof.load.scheduling.timing.departures import MOST_TOGETHER, departures_of_this_thread
+from swarmproof.load.tracking.call_outcomes import peer_of
+from swarmproof.load.tracking.hidden_failures import (
     IDLE_FROM_NS,
     note_unfinished_body,
     was_closed_while_idle,
 )
-from swarmproof.load.scheduling.timing.departures import MOST_TOGETHER, departures_of_this_thread
-from swarmproof.load.tracking.call_outcomes import peer_of
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.users.http.failures import Malformed
 from swarmproof.users.http.messages.reader import HttpCall, HttpReader
-from swarmproof.users.http.streams import Stream
+from swarmproof.users.http.messages.streams import Stream
 from swarmproof.users.http.transport.connecting import Terms, connect
 from swarmproof.users.http.transport.idle_limit import BUSY_NS, idle_limit_of
 

@@ -13,14 +13,14 @@ from swarmproof.client.connections.multiplexer import Multiplexer
 from swarmproof.client.connections.strays import OnStray
 from swarmproof.client.connections.transport import Endpoint, TlsFilter
 from swarmproof.client.recording.failures import ConnectFailed, RequestFailure
-from swarmproof.load.locust_adapter.http_clients.hidden_failures import note_unfinished_body
 from swarmproof.load.tracking.call_outcomes import peer_of
+from swarmproof.load.tracking.hidden_failures import note_unfinished_body
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.run.load_kinds import OTHER_PROTOCOL
 from swarmproof.users.http.messages.http2_messages import translate_request
 from swarmproof.users.http.messages.http2_response import ResponseReader
 from swarmproof.users.http.messages.reader import Answer, HttpCall
-from swarmproof.users.http.streams import Stream
+from swarmproof.users.http.messages.streams import Stream
 from swarmproof.users.http.transport.connecting import Terms, connect
 from swarmproof.users.http.transport.connection import HttpConnection, NotTaken
 

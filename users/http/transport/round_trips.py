@@ -14,8 +14,8 @@ from gevent import getcurrent
 from swarmproof.client.connections.base import BaseConnection
 from swarmproof.client.connections.call import Call
 from swarmproof.client.recording.failures import ConnectionLost, ReplyTimeout, RequestFailure
-from swarmproof.load.locust_adapter.http_clients.hidden_failures import DROPPED
 from swarmproof.load.tracking.call_log import LISTENERS, log_for
+from swarmproof.load.tracking.hidden_failures import DROPPED
 from swarmproof.load.tracking.redirect_steps import FOLLOWING, RedirectStep
 from swarmproof.users.http.cookies import Cookies
 from swarmproof.users.http.failures import TooManyRedirects

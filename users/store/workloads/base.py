@@ -2,11 +2,10 @@
 
 import itertools
 from collections.abc import Callable, Sequence
-from typing import Any, ClassVar, Final
+from typing import Any, ClassVar, Final, Protocol
 
 lazy from swarmproof.users.kv.backlog import Split, Write
 lazy from swarmproof.users.kv.user import KvUser
-lazy from swarmproof.users.store.base import StoreBaseUser
 lazy from swarmproof.users.store.client import StoreClient
 
 #: Each of Locust's workers gets a range of this many numbers.
@@ -64,8 +63,15 @@ class Workload:
         return [task for name, weight in cls.tasks.items() for task in [_task(name)] * weight]
 
 
+class _WorkloadUser(Protocol):
+    """A store's user while `--workload` selects its tasks."""
+
+    client: StoreClient
+    workload: Workload
+
+
 def _task(name: str) -> Callable[[Any], None]:
-    def task(user: StoreBaseUser) -> None:
+    def task(user: _WorkloadUser) -> None:
         getattr(user.workload, name)(user.client)
 
     task.__name__ = name

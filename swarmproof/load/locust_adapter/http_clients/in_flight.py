@@ -27,19 +27,11 @@ from requests import Timeout as RequestsTimeout
 from urllib3 import Retry
 
 from swarmproof.load.locust_adapter.http_clients.caught_responses import keep_ok_from_raising
-from swarmproof.load.locust_adapter.http_clients.hidden_failures import (
-    DROPPED,
-    fail_afterwards,
-    observe_resend,
-    observe_unfinished_body,
-    was_closed_while_idle,
-)
 from swarmproof.load.locust_adapter.http_clients.raised_blocks import (
     fail_if_unhandled,
     is_stream_given_up,
     withdraw_successes,
 )
-from swarmproof.load.locust_adapter.http_clients.request_watches import WATCHES
 from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS, leave_observed, observing
 from swarmproof.load.locust_adapter.http_clients.stock_streams import StockStream, iter_events
 from swarmproof.load.locust_adapter.http_clients.unread_replies import measure_unread_replies
@@ -51,11 +43,19 @@ from swarmproof.load.locust_adapter.task_starts import lateness_ns, note_request
 from swarmproof.load.tracking.call_log import LISTENERS, OBSERVERS
 from swarmproof.load.tracking.exception_state import exception_state
 from swarmproof.load.tracking.greenlet_state import greenlet_state
+from swarmproof.load.tracking.hidden_failures import (
+    DROPPED,
+    fail_afterwards,
+    observe_resend,
+    observe_unfinished_body,
+    was_closed_while_idle,
+)
 from swarmproof.load.tracking.internal_errors import bookkeeping, internal_errors
 from swarmproof.load.tracking.latest_reply import LATEST_REPLY
 from swarmproof.load.tracking.lineage import note_loss
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.load.tracking.redirect_steps import FOLLOWING, RedirectStep, count_step
+from swarmproof.load.tracking.request_watches import WATCHES
 from swarmproof.load.tracking.stream_life import leave_all, never_began
 from swarmproof.load.tracking.task_failures import note_task_failure
 from swarmproof.load.tracking.user_life import count_foreign_request, life_of, sender_of

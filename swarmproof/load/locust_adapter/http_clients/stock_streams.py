@@ -15,9 +15,9 @@ from typing import Any
 from gevent import getcurrent
 from geventhttpclient.response import HTTPConnectionClosed
 
-from swarmproof.load.locust_adapter.http_clients.hidden_failures import fail_afterwards
 from swarmproof.load.locust_adapter.http_clients.read_ahead import ReadAhead
 from swarmproof.load.tracking.greenlet_state import greenlet_state
+from swarmproof.load.tracking.hidden_failures import fail_afterwards
 from swarmproof.load.tracking.sockets.peer_watch import PeerWatch
 from swarmproof.load.tracking.stream_life import StreamLife, fails_block, mark_counted
 from swarmproof.load.tracking.task_failures import note_task_failure

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from swarmproof.load.locust_adapter.http_clients.hidden_failures import was_closed_while_idle
+from swarmproof.load.tracking.hidden_failures import was_closed_while_idle
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.observations import read_observations
 from swarmproof.records.run_directory import RunDirectory

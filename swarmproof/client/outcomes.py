@@ -1,19 +1,28 @@
 """Turns the end of a request into its `CallOutcome`."""
 
 from time import monotonic_ns
-from typing import TYPE_CHECKING, Any
+from typing import Any, ClassVar, Protocol
 
+from swarmproof.client.connections.base import BaseConnection
+from swarmproof.client.connections.connector import Connector
 from swarmproof.client.recording.failures import CheckFailed, ServerError, ServerRefused
 from swarmproof.load.tracking.call_outcomes import CallKind, CallOutcome, ScriptDecision
 from swarmproof.protocols.calls.messages import as_bytes
 from swarmproof.records.histories.attempts import Delivery, ServerAnswer
 
-if TYPE_CHECKING:
-    from swarmproof.client.base import Client
+
+class _Sender(Protocol):
+    """What an outcome tells of its `Client`."""
+
+    request_type: ClassVar[str]
+    connection: BaseConnection
+    connector: Connector
+
+    def only_reads(self, request: Any) -> bool: ...
 
 
 def outcome_of(
-    client: Client, name: str, request: Any, sent_ns: int, failure: BaseException | None, *, reply: Any = None
+    client: _Sender, name: str, request: Any, sent_ns: int, failure: BaseException | None, *, reply: Any = None
 ) -> CallOutcome:
     """`reply` is None if none came, and `failure` if the request ended as it should."""
     delivery, answer, code, decision = Delivery.ANSWERED, None, None, None

@@ -29,8 +29,8 @@ from swarmproof.protocols.rpc import (
 )
 from swarmproof.records.measurements.violations import PAYLOAD, SHAPE
 from swarmproof.users.rpc.json_rpc_client import JsonCallClient
-from swarmproof.users.websocket.rpc_checks import is_correct, wrong_result
-from swarmproof.users.websocket.rpc_session import RpcSession
+from swarmproof.users.websocket_rpc.checks import is_correct, wrong_result
+from swarmproof.users.websocket_rpc.session import RpcSession
 
 # Codes that may appear in the failure table; a server could invent any number.
 _KNOWN_CODES: Final = frozenset({-32700, -32600, -32601, -32602, -32603})

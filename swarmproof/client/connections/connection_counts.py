@@ -4,7 +4,7 @@ from functools import partial
 from time import monotonic_ns
 from typing import TYPE_CHECKING
 
-from swarmproof.client.calls.hooks import defines
+from swarmproof.client.connections.hooks import defines
 from swarmproof.client.connections.session import Session
 from swarmproof.client.recording.failures import ConnectionLost, ServerRefused
 from swarmproof.client.recording.servers_words import servers_words

@@ -14,14 +14,15 @@ import itertools
 from collections.abc import Callable, Iterator
 from random import random
 from time import monotonic_ns
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, ClassVar, Final, Protocol
 
 import gevent
 from gevent import getcurrent
 
-from swarmproof.client.calls.connection_counts import count_connection
-from swarmproof.client.calls.hooks import ConnectionHooks, defines
-from swarmproof.client.calls.start_requests import StartRequests
+from swarmproof.client.connections.base import BaseConnection
+from swarmproof.client.connections.connection_counts import count_connection
+from swarmproof.client.connections.failover import Failover
+from swarmproof.client.connections.hooks import ConnectionHooks, defines
 from swarmproof.client.connections.opening import CLOSED_BY_SERVER, CONNECT_BACKOFF_MAX_S, CONNECT_BACKOFF_S, Opener
 from swarmproof.client.recording.failures import (
     ConnectFailed,
@@ -31,17 +32,37 @@ from swarmproof.client.recording.failures import (
     UserCodeRaised,
     WrongNode,
 )
-from swarmproof.client.recording.requests import ends_a_user
+from swarmproof.client.recording.requests import Recording, ends_a_user
+from swarmproof.client.recording.start_requests import StartRequests
 from swarmproof.load.locust_adapter.task_starts import start_delay_ns
+from swarmproof.load.scheduling.timing.pace import Pace
 from swarmproof.load.tracking.call_log import unobserved
-
-if TYPE_CHECKING:
-    from swarmproof.client.base import Client
 
 #: After so long without a connection attempt, the backoff starts again.
 _CALM_S: Final = 3 * CONNECT_BACKOFF_MAX_S
 #: How often a user that leaves a node checks whether its other lanes have their replies.
 _DRAIN_POLL_S: Final = 0.002
+
+
+class _ConnectedClient(Protocol):
+    """What a connector needs of its `Client`."""
+
+    paces_reconnects: ClassVar[bool]
+    user: Any
+    connection: BaseConnection
+    failover: Failover | None
+    pace: Pace
+    recording: Recording
+    connect_deadline_s: float
+    timeout_s: float
+
+    @property
+    def has_setup(self) -> bool: ...
+
+    @property
+    def has_open_requests(self) -> bool: ...
+
+    def set_up(self) -> None: ...
 
 
 class Connector:
@@ -65,7 +86,7 @@ class Connector:
         "start_requests",
     )
 
-    def __init__(self, client: Client) -> None:
+    def __init__(self, client: _ConnectedClient) -> None:
         self._client = client
         self._opener = Opener()
         self.has_on_connect = defines(client.user.__class__, "on_connect")

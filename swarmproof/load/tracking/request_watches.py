@@ -14,7 +14,6 @@ from typing import Any, ClassVar, Final, NamedTuple, cast
 
 from gevent import getcurrent
 
-from swarmproof.load.locust_adapter.http_clients.responses import light_response
 from swarmproof.load.tracking.greenlet_state import greenlet_state
 from swarmproof.load.tracking.internal_errors import internal_errors
 from swarmproof.load.tracking.recorder import recorder
@@ -46,9 +45,11 @@ class RequestWatch:
 
     __slots__ = ("_class_name", "_divide", "_operation", "_sent_ns", "_slow_ns", "floor_ns", "turn_ns", "waiting")
 
-    #: Set by `observing.slow_examples`, which this floor cannot import. Without them, nothing is kept.
+    #: Set by `load.script.slow_examples`, which this layer cannot import. Without them, nothing is kept.
     make_example: ClassVar[Callable[[Candidate], Example] | None] = None
     detach_error: ClassVar[Callable[[Any], Any]]
+    #: Returns what an example needs of a response, and whether that may wait for the watch's turn.
+    detach_response: ClassVar[Callable[[Any], tuple[Any, bool]]]
     #: With `--split-by`, it returns for a name the function that takes each service time, response and error.
     make_divider: ClassVar[Callable[[str], Callable[[int, Any, Any], None]] | None] = None
 
@@ -88,7 +89,8 @@ class RequestWatch:
         state = greenlet_state(getcurrent())
         lane = state.lane if state.life is not None and state.life.end is None else None  # `on_stop` is no task
         task = (lane.task, lane.sequence and lane.sequence.task) if lane else ("", None)
-        (light, may_wait), error = light_response(response), RequestWatch.detach_error(error)
+        light, may_wait = (None, True) if response is None else RequestWatch.detach_response(response)
+        error = RequestWatch.detach_error(error)
         candidate = Candidate(self._operation, self._class_name, took_ns, call_ns, return_ns, *task, light, error)
         self.waiting.append(candidate if may_wait else make_example(candidate))
         self.waiting.sort(key=attrgetter("took_ns"), reverse=True)

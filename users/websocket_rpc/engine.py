@@ -25,7 +25,7 @@ from swarmproof.protocols.json_text import MAX_DEPTH, load_json
 from swarmproof.protocols.rpc import Dialect, RequestWriter, RpcReply, decode_reply
 from swarmproof.protocols.rpc_forms import ReplyForm, learn_form
 from swarmproof.protocols.websocket import CLIENT_FRAMES, FIN_TEXT, plain_message_at, plain_messages, unmasked_frame
-from swarmproof.users.websocket.rpc_checks import is_correct
+from swarmproof.users.websocket_rpc.checks import is_correct
 
 # Forms are remembered: nobody writes so much around a result but to fill our memory.
 _MAX_FORM_BYTES: Final = 4_096

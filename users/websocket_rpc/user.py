@@ -8,20 +8,20 @@ Every reply's id and shape are checked. The calls of `self.client` also check th
     get_time()                         it is within a day of this machine's clock
     error_test()                       the reply is the error -32603
 
-`call` is in users/rpc/user.py. The other calls are in rpc_client.py, and their correct results in rpc_checks.py.
+`call` is in users/rpc/user.py. The other calls are in client.py, and their correct results in checks.py.
 """
 
 import random
 from typing import Any, ClassVar, Final
 
 from swarmproof.client.base import Client
-from swarmproof.client.calls.hooks import PushHooks
+from swarmproof.client.connections.hooks import PushHooks
 from swarmproof.client.engine.connection import EngineConnection
 from swarmproof.client.engine.state import Request
 from swarmproof.load import options
-from swarmproof.users.websocket.rpc_client import WebSocketRpcClient
-from swarmproof.users.websocket.rpc_engine import WebSocketRpcEngineConnection
 from swarmproof.users.websocket.user import WebSocketUser
+from swarmproof.users.websocket_rpc.client import WebSocketRpcClient
+from swarmproof.users.websocket_rpc.engine import WebSocketRpcEngineConnection
 
 # Summands small enough for any server's integers.
 _MAX_SUMMAND: Final = 1_000_000_000
