@@ -5,9 +5,9 @@ from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Final
 
 from swarmproof.core.units import NS_PER_S
+from swarmproof.load.tracking.push_rhythm import RoutePeers
 from swarmproof.records.measurements.evidence import DIVERSIONS_KEPT, Evidence
 from swarmproof.records.service.interruptions import Folder, Interruption
-from swarmproof.records.service.rhythm import Peers
 from swarmproof.records.service.routes import NEW_PAGES
 
 if TYPE_CHECKING:
@@ -30,7 +30,7 @@ class ClassService:
         #: The routes on which some user has had a history of ordinary replies.
         self.known_routes: set[str] = set()
         self._destinations: dict[str, dict[str, None]] = defaultdict(dict)
-        self.peers: dict[str, Peers] = defaultdict(Peers)
+        self.peers: dict[str, RoutePeers] = defaultdict(RoutePeers)
         #: When the users were told to stop; 0 until then.
         self.stopped_ns = 0
         self.ended = Folder()

@@ -11,8 +11,9 @@ from typing import Any, Final
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.tracking.class_service import ClassService
 from swarmproof.load.tracking.internal_errors import internal_errors
+from swarmproof.load.tracking.push_rhythm import PushRhythm, StreamOfPushes
 from swarmproof.records.service.interruptions import Activity, Interruption, InterruptionEnd, InterruptionKind
-from swarmproof.records.service.rhythm import HISTORY, LONG_NS, Rhythm, Stream, overdue_after_ns
+from swarmproof.records.service.rhythm import HISTORY, LONG_NS, overdue_after_ns
 from swarmproof.records.service.routes import NEW_PAGES, route_of
 
 #: Names with ids would otherwise fill the memory of each user. Further ones only take the slower path.
@@ -90,7 +91,7 @@ class UserService:
         #: Whether any reply ends the failures of all names. The engine does not know the names in a batch.
         self.has_one_route = False
         self._replies: dict[str, _RouteReplies] = {}
-        self._rhythms: dict[str, Rhythm] = {}
+        self._rhythms: dict[str, PushRhythm] = {}
         self._open: dict[_Key, Interruption] = {}
         #: The redirect of the reply that is noted next, with and without its ids folded.
         self._destination = self._path = ""
@@ -413,7 +414,7 @@ class UserService:
             self.note_activity(at_ns)
             for rhythm in self._rhythms.values():
                 rhythm.ask_again(topic)
-                if rhythm.topic is not Stream and (topic is None or rhythm.topic in (None, topic)):
+                if rhythm.topic is not StreamOfPushes and (topic is None or rhythm.topic in (None, topic)):
                     rhythm.resume(at_ns)
         except Exception as error:
             internal_errors.add_and_log(error)
@@ -426,7 +427,7 @@ class UserService:
             if routes is None:
                 self._disconnected_ns = at_ns
             for route, rhythm in self._rhythms.items():
-                if rhythm.topic is not Stream and (routes is None or route in routes) and not self._closed_ns:
+                if rhythm.topic is not StreamOfPushes and (routes is None or route in routes) and not self._closed_ns:
                     rhythm.leave(at_ns, topic)
                     rhythm.pause(at_ns, topic)
         except Exception as error:
@@ -438,31 +439,31 @@ class UserService:
         if rhythm := self._rhythms.get(route_of(name)):
             rhythm.left_ns, rhythm.left_topic = max(at_ns, rhythm.last_ns), topic
 
-    def begin_stream(self, name: str, stream: Stream, at_ns: int) -> None:
+    def begin_stream(self, name: str, stream: StreamOfPushes, at_ns: int) -> None:
         if self._open and not self._closed_ns:
             self._end((_OLD_MESSAGES, route_of(name)), at_ns)
         if self._backlog and route_of(self._backlog[0]) == route_of(name):
             self._backlog = None
         self.read_stream(name, stream, at_ns)
 
-    def read_stream(self, name: str, stream: Stream, at_ns: int) -> None:
+    def read_stream(self, name: str, stream: StreamOfPushes, at_ns: int) -> None:
         if not self._closed_ns:
             rhythm = self._rhythms.get(route_of(name)) or self._new_rhythm(name, at_ns)
             rhythm.resume(at_ns)
             if self._failed_ns > self._connected_ns:  # it replaces a stream that failed
                 rhythm.expect_snapshot(at_ns)
-            rhythm.stream, rhythm.topic, self._connected_ns = stream, Stream, at_ns
+            rhythm.stream, rhythm.topic, self._connected_ns = stream, StreamOfPushes, at_ns
 
-    def leave_stream(self, name: str, stream: Stream, at_ns: int) -> None:
+    def leave_stream(self, name: str, stream: StreamOfPushes, at_ns: int) -> None:
         rhythm = self._rhythms.get(route_of(name))
         if rhythm is not None and rhythm.stream in (stream, None) and not self._closed_ns:
-            rhythm.pause(at_ns, Stream)
+            rhythm.pause(at_ns, StreamOfPushes)
 
-    def _new_rhythm(self, name: str, at_ns: int) -> Rhythm:
+    def _new_rhythm(self, name: str, at_ns: int) -> PushRhythm:
         route = route_of(name)
-        return self._rhythms.setdefault(route, Rhythm(name, at_ns, self._shared.peers[route]))
+        return self._rhythms.setdefault(route, PushRhythm(name, at_ns, self._shared.peers[route]))
 
-    def _note_gap(self, route: str, rhythm: Rhythm, at_ns: int) -> None:
+    def _note_gap(self, route: str, rhythm: PushRhythm, at_ns: int) -> None:
         if not rhythm.peers.has_repeated and max(self._connected_ns, self._disconnected_ns) < rhythm.last_ns < at_ns:
             rhythm.peers.has_repeated = True
         if rhythm.is_overdue(at_ns):
@@ -483,7 +484,7 @@ class UserService:
                 rhythm.learn_lull(resumed_ns - int(row.first_s * NS_PER_S))
             self._end((_PUSH, route), resumed_ns)
 
-    def _note_silence(self, route: str, rhythm: Rhythm, now_ns: int) -> None:
+    def _note_silence(self, route: str, rhythm: PushRhythm, now_ns: int) -> None:
         overdue_ns = rhythm.last_ns + rhythm.excused_ns + overdue_after_ns(rhythm.usual_ns)
         is_new = (_PUSH, route) not in self._open
         row = self._extend((_PUSH, route), rhythm.name, rhythm.last_ns + rhythm.usual_ns, overdue_ns, True)
@@ -491,7 +492,7 @@ class UserService:
         if is_new:
             row.served_s, row.usual_s = rhythm.last_ns / NS_PER_S, rhythm.usual_ns / NS_PER_S
 
-    def _is_in_gap(self, route: str, rhythm: Rhythm, now_ns: int) -> bool:
+    def _is_in_gap(self, route: str, rhythm: PushRhythm, now_ns: int) -> bool:
         """Whether it is waiting for a regular push, and no interruption shows since when."""
         row = self._open.get((_PUSH, route)) if self._open else None
         if row and row.resumed_s is None and rhythm.news_ns == rhythm.last_ns:
@@ -499,14 +500,14 @@ class UserService:
         waited_ns = now_ns - rhythm.news_ns - rhythm.excused_ns
         return rhythm.is_regular and waited_ns > LONG_NS and rhythm.is_listening(now_ns)
 
-    def _gap(self, rhythm: Rhythm, now_ns: int, ending: InterruptionEnd) -> Interruption:
+    def _gap(self, rhythm: PushRhythm, now_ns: int, ending: InterruptionEnd) -> Interruption:
         news_s, now_s = rhythm.news_ns / NS_PER_S, now_ns / NS_PER_S
         times = news_s + rhythm.excused_ns / NS_PER_S, news_s, now_s, now_s, now_s
         row = Interruption(self._shared.name, InterruptionKind.GAP, rhythm.name, ending, *times)
         row.usual_s, row.previous_s, row.activity = rhythm.usual_ns / NS_PER_S, self._noticed_s, Activity.WAITING
         return row
 
-    def _count_gap(self, route: str, rhythm: Rhythm, now_ns: int) -> None:
+    def _count_gap(self, route: str, rhythm: PushRhythm, now_ns: int) -> None:
         key, gaps = (route, rhythm.news_ns // NS_PER_S), self._shared.gaps
         if key in gaps:
             gaps[key].users += 1
@@ -631,7 +632,7 @@ class UserService:
     def _note_open_waits(self, end_ns: int) -> None:
         """Record the last wait for each push, however irregular, for the limits. A stream records its own."""
         for rhythm in self._rhythms.values():
-            if rhythm.topic is Stream:
+            if rhythm.topic is StreamOfPushes:
                 continue
             waited_ns, is_due = rhythm.open_wait_ns(end_ns), rhythm.peers.has_repeated
             if not is_due and rhythm.history_ns and rhythm.last_ns < self._replaced_ns:  # once per connection

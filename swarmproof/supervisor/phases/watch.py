@@ -10,7 +10,7 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.faults.scheduling.engine import FaultProgress
 from swarmproof.judge.outages.ending import Awaited, awaited
 from swarmproof.judge.outages.subjects import Requests
-from swarmproof.records.measurements.latency_tail import LatencyTail
+from swarmproof.records.measurements.latency.tail import LatencyTail
 from swarmproof.records.run import phases
 from swarmproof.records.run.phases import CurrentPhase, Ending
 from swarmproof.records.run.progress import WORKERS_LAG_S

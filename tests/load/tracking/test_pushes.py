@@ -2,9 +2,9 @@
 
 import pytest
 
+from swarmproof.load.tracking.push_rhythm import PushRhythm, RoutePeers
 from swarmproof.records.measurements.stream_waits import lower_bound_s
 from swarmproof.records.service.interruptions import InterruptionEnd
-from swarmproof.records.service.rhythm import Peers, Rhythm
 from tests.load.tracking.process import fail, ns, reply, ticks
 
 TICK = "push tick"
@@ -178,21 +178,21 @@ def test_the_first_event_of_a_stream_that_replaces_a_failed_one_is_no_news(proce
 
 
 def rhythm_with(peers, *gaps_s):
-    rhythm = Rhythm(TICK, 0, peers)
+    rhythm = PushRhythm(TICK, 0, peers)
     for gap_s in gaps_s:
         rhythm.learn(ns(gap_s))
     return rhythm
 
 
 def test_only_the_longest_gaps_of_regular_listeners_are_shared():
-    rhythm_with(peers := Peers(), 2, 2, 2, 3, 1)
+    rhythm_with(peers := RoutePeers(), 2, 2, 2, 3, 1)
     rhythm_with(peers, 60)
-    assert peers == Peers(users=1, longest_ns=ns(3))
+    assert peers == RoutePeers(users=1, longest_ns=ns(3))
 
 
 @pytest.mark.parametrize(("silence_s", "is_overdue", "usual_s"), [(5, False, 2), (7, False, 6), (19, True, 6)])
 def test_a_listener_adopts_the_average_gap_only_when_it_seems_overdue(silence_s, is_overdue, usual_s):
-    rhythm_with(peers := Peers(), 10, 10, 10)
+    rhythm_with(peers := RoutePeers(), 10, 10, 10)
     rhythm = rhythm_with(peers, 2, 2, 2)
     assert (rhythm.is_overdue(ns(silence_s)), rhythm.usual_ns) == (is_overdue, ns(usual_s))
 

@@ -33,8 +33,8 @@ from swarmproof.records.measurements.latency import (
     LatencyStore,
 )
 from swarmproof.records.measurements.latency.merged_file import MERGED_LATENCY, MergedLatency, read_batches
+from swarmproof.records.measurements.latency.tail import LatencyTail
 from swarmproof.records.measurements.latency_recorder import Extent
-from swarmproof.records.measurements.latency_tail import LatencyTail
 from swarmproof.records.measurements.metrics import COMPLETE, METRIC
 from swarmproof.records.merging import sums
 from swarmproof.records.merging.digest import DigestBuilder

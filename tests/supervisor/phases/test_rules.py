@@ -10,7 +10,7 @@ from swarmproof.judge.outages.ending import LATE_WATCH_S, MAX_CLOSING_S, MIN_CLO
 from swarmproof.records.clock import read_clock
 from swarmproof.records.loads.resolution import DeclaredClass, LoadOptions, resolve
 from swarmproof.records.measurements.latency import LatencyLog, LatencyStore
-from swarmproof.records.measurements.latency_tail import LatencyTail
+from swarmproof.records.measurements.latency.tail import LatencyTail
 from swarmproof.records.rates import last_stage_end_s
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.load_info import LoadInfo

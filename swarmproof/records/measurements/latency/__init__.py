@@ -15,7 +15,8 @@ The way of a request's time, in seconds of the machine's monotonic clock:
 5. `report.topics.table.console_table` makes the lines of the table.
 
 `rows` holds what was added, and `summary` has a table's row. `files` and `merged_file` read the deltas of a run, and
-`loader` keeps a store for all steps of a command. `recorded_counts` adds up what the control counts are compared with.
+`tail` those of one that still runs. `loader` keeps a store for all steps of a command. `recorded_counts` adds up what
+the control counts are compared with.
 """
 
 from swarmproof.records.measurements.latency.figures import Abandoned
