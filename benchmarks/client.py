@@ -37,7 +37,7 @@ from swarmproof.client.engine.loop import engine_of_this_thread  # noqa: E402
 from swarmproof.client.recording import statistics as batches  # noqa: E402
 from swarmproof.client.recording.statistics import Tally  # noqa: E402
 from swarmproof.load.control.time_slices import in_turns  # noqa: E402
-from swarmproof.load.process.measuring.user_records import Loading  # noqa: E402
+from swarmproof.load.process.measuring.user_records import UserRecords  # noqa: E402
 from swarmproof.load.tracking.recorder import recorder  # noqa: E402
 from swarmproof.locustfiles import envelope, f00d, websocket_echo, websocket_rpc  # noqa: E402
 from swarmproof.records.measurements.latency import LatencyStore  # noqa: E402
@@ -151,7 +151,7 @@ class LocustLoad:
         self.directory = tempfile.TemporaryDirectory()
         self.store = LatencyStore()
         self._runner = self.environment.create_local_runner()
-        self._loading = Loading(self.environment, self.store.add)
+        self._loading = UserRecords(self.environment, self.store.add)
         self._loading.start(Path(self.directory.name), "benchmark")
         self._ticker = gevent.spawn(self._tick)
         self._runner.start(users, spawn_rate=max(users, 1000))

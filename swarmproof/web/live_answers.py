@@ -7,15 +7,15 @@ from swarmproof.judge.limit_language.limits import DEFAULT_NAME
 from swarmproof.judge.verdict import INVALID, MISSED
 from swarmproof.report.numbers import count, some
 from swarmproof.report.summary import LABELS, QUESTIONS
-from swarmproof.web.live_run import Live
-from swarmproof.web.live_verdict import NO_RUN, NOT_JUDGED, Standing
+from swarmproof.web.live_run import LiveRun
+from swarmproof.web.live_verdict import NO_RUN, NOT_JUDGED, LiveVerdict
 
 PENDING: Final = "pending"
 #: The table of checks has the others.
 _MAX_REMARKS: Final = 3
 
 
-class Line(NamedTuple):
+class AnswerLine(NamedTuple):
     """An answer, or without a `value` a remark or a next step. `label` is that of the console's line."""
 
     label: str
@@ -24,26 +24,26 @@ class Line(NamedTuple):
     text: str
 
 
-def answer_lines(live: Live, now: Standing) -> list[Line]:
+def answer_lines(live: LiveRun, now: LiveVerdict) -> list[AnswerLine]:
     """Return the lines below the headline; none for a test that gets no verdict."""
     if not (summary := live.answers()):
         return [] if now.verdict in (NO_RUN, NOT_JUDGED) else _so_far(live, now)
-    lines = [Line("waiting", "Waiting", "", summary.waiting)] if summary.waiting else []
-    lines += [Line("slowest", "Slowest", "", summary.slowest)] * bool(summary.slowest)
-    lines += [Line("split", "Split", "", summary.split)] * bool(summary.split)
+    lines = [AnswerLine("waiting", "Waiting", "", summary.waiting)] if summary.waiting else []
+    lines += [AnswerLine("slowest", "Slowest", "", summary.slowest)] * bool(summary.slowest)
+    lines += [AnswerLine("split", "Split", "", summary.split)] * bool(summary.split)
     lines += [_answer(row.question, row.shown_value, row.text) for row in summary.rows]
     others = [*summary.remarks[:_MAX_REMARKS], *(("next", step) for step in summary.next_steps)]
-    lines += [Line(label, label.capitalize(), "", text) for label, text in others]
+    lines += [AnswerLine(label, label.capitalize(), "", text) for label, text in others]
     return [line._replace(text=line.text.replace("(--details)", "(see below)")) for line in lines]
 
 
-def _answer(question: Question, value: str, text: str) -> Line:
+def _answer(question: Question, value: str, text: str) -> AnswerLine:
     label = LABELS[question]
     is_count = question is Question.DATA and value not in (PENDING, Value.NOT_ASKED)  # of what was not kept
-    return Line(label, QUESTIONS[question], str(value), f"{label}: {text}" if is_count else text)
+    return AnswerLine(label, QUESTIONS[question], str(value), f"{label}: {text}" if is_count else text)
 
 
-def _so_far(live: Live, now: Standing) -> list[Line]:
+def _so_far(live: LiveRun, now: LiveVerdict) -> list[AnswerLine]:
     ok, failed, unknown, _ = live.store.outcomes()
     wrong = "; ".join(because for _, says, because in now.checks if says == INVALID)
     counts = f"{count(failed)} of {some(ok + failed + unknown, 'request')} failed so far"
@@ -56,7 +56,7 @@ def _so_far(live: Live, now: Standing) -> list[Line]:
     ]
 
 
-def _faults(live: Live) -> str:
+def _faults(live: LiveRun) -> str:
     faults = [fault for fault in live.faults() if fault.took_effect]
     if not faults:
         return "no fault so far"
@@ -64,7 +64,7 @@ def _faults(live: Live) -> str:
     return f"{some(len(faults), 'fault')} so far; {f'active: {active}' if active else 'none is active'}"
 
 
-def _limits(live: Live, now: Standing) -> str:
+def _limits(live: LiveRun, now: LiveVerdict) -> str:
     limits = [(says, because) for name, says, because in now.checks if name == "threshold"]
     if missed := [because for says, because in limits if says == MISSED]:
         return f"{len(missed)} of {len(limits)} missed so far: {missed[0]}"

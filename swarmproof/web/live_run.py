@@ -61,7 +61,7 @@ NO_SUPERVISOR: Final = "no supervisor manages these targets; to inject faults, u
 
 
 @dataclass(frozen=True, slots=True)
-class Status:
+class SupervisorStatus:
     """The supervisor's reply to a status request, or the `reason` why there is none."""
 
     reply: Reply | None
@@ -93,7 +93,7 @@ class Status:
         return name, term
 
 
-class Live:
+class LiveRun:
     """The current run of a master or local runner, read through its `RunExtension`."""
 
     def __init__(self, extension: CommanderView) -> None:
@@ -101,7 +101,7 @@ class Live:
         options = extension.environment.parsed_options
         given = own_option(options, "run_dir") if options else ""
         self._supervised = RunDirectory(Path(given)) if given else None
-        self._status = Status(None, NO_SUPERVISOR)
+        self._status = SupervisorStatus(None, NO_SUPERVISOR)
         self._status_at = float("-inf")
         self._charts: LiveCharts | None = None
         self._progress: tuple[Path, ProgressReader, list[dict[str, Any]]] | None = None
@@ -336,17 +336,17 @@ class Live:
         found = self._supervised
         return found if found is not None and found.file(CONTROL_SOCKET).exists() else None
 
-    def status(self, *, fresh: bool = False) -> Status:
+    def status(self, *, fresh: bool = False) -> SupervisorStatus:
         """Return the supervisor's status. Within a test, it is cached for `STATUS_FRESH_S`, unless `fresh` is set."""
         if fresh or self._status_at < max(time.monotonic() - STATUS_FRESH_S, self.start_ns / 1e9):
             self._status_at = time.monotonic()  # set first, so that concurrent callers use the cached status
             if (run := self.supervisor_run) is None:
-                self._status = Status(None, NO_SUPERVISOR)
+                self._status = SupervisorStatus(None, NO_SUPERVISOR)
                 return self._status
             try:
-                self._status = Status(ask(run, {"command": "status"}, STATUS_WITHIN_S))
+                self._status = SupervisorStatus(ask(run, {"command": "status"}, STATUS_WITHIN_S))
             except (ControlError, OSError) as error:
-                self._status = Status(None, f"the supervisor is not responding: {error}")
+                self._status = SupervisorStatus(None, f"the supervisor is not responding: {error}")
         return self._status
 
     def phase(self) -> str:

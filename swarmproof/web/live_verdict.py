@@ -28,7 +28,7 @@ from swarmproof.report.json_values import mapping, objects
 from swarmproof.report.result import result_of
 from swarmproof.report.stored_verdict import StoredVerdict
 from swarmproof.report.summary import Summary
-from swarmproof.web.live_run import Live
+from swarmproof.web.live_run import LiveRun
 
 #: What a run can be called that has no verdict.
 NO_RUN: Final = "no run yet"
@@ -46,7 +46,7 @@ SETTLING_STAGES: Final = ("settling", "judging")
 
 
 @dataclass(slots=True)
-class Standing:
+class LiveVerdict:
     """`verdict`: the headline of the result, or one of the words above. `checks`: rows of name, says, because."""
 
     verdict: str
@@ -65,26 +65,28 @@ class Standing:
         return self.verdict not in (NO_RUN, RUNNING, INVALID_ALREADY, JUDGING, NOT_JUDGED)
 
 
-def standing(live: Live) -> Standing:
+def standing(live: LiveRun) -> LiveVerdict:
     """The verdict of the run when there is one, else what can be said so far."""
     if live.run is None:
-        return Standing(NO_RUN, why_no_run(live))
+        return LiveVerdict(NO_RUN, why_no_run(live))
     if summary := live.answers():
         return _judged(summary, live.verdict(), live.info().harness_problems)
     checks = list(_checks_so_far(live))
     broken = any(says == INVALID for _, says, _ in checks)
     if live.is_loading and broken:
-        return Standing(INVALID_ALREADY, "a reply violated the protocol; the other checks run after the load", checks)
+        return LiveVerdict(
+            INVALID_ALREADY, "a reply violated the protocol; the other checks run after the load", checks
+        )
     if live.is_loading or live.is_starting:
-        return Standing(RUNNING, "the verdict is available after the run", checks)
+        return LiveVerdict(RUNNING, "the verdict is available after the run", checks)
     if live.is_judging or (live.status().reply or {}).get("stage") in SETTLING_STAGES:
-        return Standing(JUDGING, "healing faults, running final reads and checking the history", checks)
+        return LiveVerdict(JUDGING, "healing faults, running final reads and checking the history", checks)
     if live.status().reply is not None:
-        return Standing(NOT_JUDGED, "the supervisor will check this run once the load has ended", checks)
-    return Standing(NOT_JUDGED, f"`swarmproof check {system.quote(str(live.run.path))}` checks this run", checks)
+        return LiveVerdict(NOT_JUDGED, "the supervisor will check this run once the load has ended", checks)
+    return LiveVerdict(NOT_JUDGED, f"`swarmproof check {system.quote(str(live.run.path))}` checks this run", checks)
 
 
-def why_no_run(live: Live) -> str:
+def why_no_run(live: LiveRun) -> str:
     """The text for a page that has no run to show."""
     if live.problem:
         return live.problem
@@ -95,7 +97,7 @@ def why_no_run(live: Live) -> str:
     return "a plain load test is not recorded; give it a threshold, or start Locust with --run-dir"
 
 
-def _judged(summary: Summary, verdict: dict[str, Any], problems: Sequence[str]) -> Standing:
+def _judged(summary: Summary, verdict: dict[str, Any], problems: Sequence[str]) -> LiveVerdict:
     checks: list[tuple[str, str, str]] = []
     example = None
     for check in objects(verdict.get("checks")):
@@ -107,10 +109,10 @@ def _judged(summary: Summary, verdict: dict[str, Any], problems: Sequence[str]) 
     checks += [("observed", "note", text) for text in result.observed]
     checks += [("left behind", "note", text) for text in result.left_behind]
     checks += [("not checked", "note", text) for text in result.not_checked]
-    return Standing(summary.headline.lower(), summary.reason, checks, example, summary.colour)
+    return LiveVerdict(summary.headline.lower(), summary.reason, checks, example, summary.colour)
 
 
-def _checks_so_far(live: Live) -> Iterator[tuple[str, str, str]]:
+def _checks_so_far(live: LiveRun) -> Iterator[tuple[str, str, str]]:
     total = live.total()
     answered = sum(live.store.count_in(role, OK) for role in (Role.REQUEST, Role.SETUP))
     answered -= sum(map(live.store.unasked, live.store.rows_in(Role.REQUEST)))
@@ -155,7 +157,7 @@ class _Reading(NamedTuple):
         return (SO_FAR, UNKNOWN, MISSED).index(self.says), self.measured if self.limit.is_upper else -self.measured
 
 
-def _thresholds(live: Live) -> Iterator[tuple[str, str, str]]:
+def _thresholds(live: LiveRun) -> Iterator[tuple[str, str, str]]:
     for limit in stored_limits(limits_of(live.facts())):
         if isinstance(limit, ThresholdError):
             yield "threshold", MISSED, str(limit)
@@ -173,7 +175,7 @@ def _thresholds(live: Live) -> Iterator[tuple[str, str, str]]:
             yield "threshold", reading.says, text if named.left == limit.left else f"{limit.left}, worst name: {text}"
 
 
-def _worst_reading(live: Live, limit: Limit) -> _Reading | None:
+def _worst_reading(live: LiveRun, limit: Limit) -> _Reading | None:
     """Return the limit's figure so far, for the newest window; None if it is known only at the end, or undecided."""
     is_known_at_the_end = not limit.statistic.is_of_samples or limit.awaits_total
     if is_known_at_the_end or is_only_of_listeners(live.store, limit.operation):

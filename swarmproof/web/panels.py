@@ -9,7 +9,7 @@ from swarmproof.judge.answers import Value
 from swarmproof.report.pages.locust_tables import DASH, Cell, Table, fault_table, percentile_tables
 from swarmproof.targets.runtime.control import ControlError
 from swarmproof.web.live_answers import answer_lines
-from swarmproof.web.live_run import Live
+from swarmproof.web.live_run import LiveRun
 from swarmproof.web.live_verdict import standing, verdict_class, why_no_run
 from swarmproof.web.tabs import FAULTS, PERCENTILES, VERDICT
 
@@ -25,7 +25,7 @@ _ANSWER_BADGES: Final[dict[str, str]] = {
 _NOT_APPLICABLE: Final = "not applicable"
 
 
-def percentiles_panel(live: Live) -> list[Table]:
+def percentiles_panel(live: LiveRun) -> list[Table]:
     if not (tables := percentile_tables(live.store.measured())):
         reason = "no operation has completed yet" if live.run else why_no_run(live)
         return [Table("response", "Response times", note=_sentence(reason))]
@@ -33,7 +33,7 @@ def percentiles_panel(live: Live) -> list[Table]:
     return [replace(response, note=f"{response.note} {_sentence(live.reset_note)}".strip()), service]
 
 
-def faults_panel(live: Live) -> list[Table]:
+def faults_panel(live: LiveRun) -> list[Table]:
     """Return the faults, and below them the state of the servers."""
     faults = fault_table(
         live.faults(), live.outages(), lambda one: live.elapsed_s(one.effect_ns or one.requested_ns), live.recovery()
@@ -51,14 +51,14 @@ def faults_panel(live: Live) -> list[Table]:
     return [faults, servers] if rows or note else [faults]
 
 
-def _planned(live: Live) -> list[str]:
+def _planned(live: LiveRun) -> list[str]:
     try:
         return live.planned_faults(live.info().load.run_time_s) if live.is_loading else []
     except ControlError:  # the note of the nodes says that the supervisor is not responding
         return []
 
 
-def verdict_panel(live: Live) -> list[Table]:
+def verdict_panel(live: LiveRun) -> list[Table]:
     """Return the verdict, or why there is none yet, with the answers, and below them each check."""
     now = standing(live)
     rows = [[Cell("Verdict"), Cell(now.verdict.upper(), badge=now.colour), Cell(now.summary)]]
@@ -81,14 +81,14 @@ def verdict_panel(live: Live) -> list[Table]:
 
 
 #: Key of a tab -> its tables.
-PANELS: Final[dict[str, Callable[[Live], list[Table]]]] = {
+PANELS: Final[dict[str, Callable[[LiveRun], list[Table]]]] = {
     PERCENTILES: percentiles_panel,
     FAULTS: faults_panel,
     VERDICT: verdict_panel,
 }
 
 
-def chart_faults(live: Live) -> dict[str, Any]:
+def chart_faults(live: LiveRun) -> dict[str, Any]:
     """Return the newest faults with their age. Locust's charts use the browser's clock, which may differ from ours."""
     faults, now_ns = [fault for fault in live.faults() if fault.took_effect], time.monotonic_ns()
     newest = []

@@ -43,7 +43,7 @@ from swarmproof.report.topics.services import fault_logs
 from swarmproof.targets.runtime.control import ControlError
 from swarmproof.web.form_fields import describe_form, form_actions
 from swarmproof.web.form_values import StartForm
-from swarmproof.web.live_run import Live
+from swarmproof.web.live_run import LiveRun
 from swarmproof.web.live_verdict import NO_RUN, standing
 from swarmproof.web.monitoring.page_work import in_slices
 from swarmproof.web.panels import PANELS, chart_faults, verdict_panel
@@ -117,7 +117,7 @@ class BadRequest(Exception):
 
 def attach(commander: CommanderView) -> None:
     """Add everything to the web UI of a master or local runner."""
-    environment, live = commander.environment, Live(commander)
+    environment, live = commander.environment, LiveRun(commander)
     web_ui = web_ui_of(environment)
     options = environment.parsed_options
     base = (getattr(options, "web_base_path", "") or "").rstrip("/")
@@ -178,7 +178,7 @@ def _prepare_for_load(app: Any, runner: Runner) -> None:
 
 
 @in_slices()
-def _with_tabs(statistics: Response, live: Live) -> Response:
+def _with_tabs(statistics: Response, live: LiveRun) -> Response:
     """Return a new reply, since Locust caches its own. The state is read last, when nothing can outdate it."""
     tabs = extended_stats(live)
     figures = statistics.get_json()
@@ -186,7 +186,7 @@ def _with_tabs(statistics: Response, live: Live) -> Response:
     return jsonify(figures | {"extended_stats": tabs, "state": live.page_state})
 
 
-def _blueprint(environment: Environment, live: Live, base: str) -> Blueprint:
+def _blueprint(environment: Environment, live: LiveRun, base: str) -> Blueprint:
     blueprint = Blueprint("swarmproof", __name__, url_prefix=base or None)
 
     def route(path: str, method: str = "GET") -> Callable[[Callable[..., Response]], None]:
@@ -299,7 +299,7 @@ def _blueprint(environment: Environment, live: Live, base: str) -> Blueprint:
     return blueprint
 
 
-def _stage(live: Live) -> object:
+def _stage(live: LiveRun) -> object:
     return live.run, live.is_loading, live.is_judging, bool(live.verdict())
 
 
@@ -316,7 +316,7 @@ def _respond(handler: Callable[..., Response], **arguments: str) -> Response:
         return _error_response(f"internal error ({type(error).__name__}); see the log", 500)
 
 
-def carry_out(live: Live, body: dict[str, Any]) -> str:
+def carry_out(live: LiveRun, body: dict[str, Any]) -> str:
     """One action of a person; what came of it, as a sentence. Errors: BadRequest, ControlError."""
     if body.get("action") == "heal":
         healed = live.command({"command": "heal"}).get("healed")
@@ -349,7 +349,7 @@ def carry_out(live: Live, body: dict[str, Any]) -> str:
     return f"{kind} {reply.get('chosen')}: {reply.get('observed')}"
 
 
-def _mark(live: Live, name: object, length: object) -> str:
+def _mark(live: LiveRun, name: object, length: object) -> str:
     """Record somebody else's fault. Errors: BadRequest."""
     if live.run is None or not live.is_loading:
         raise BadRequest("no test is running: start one to mark a fault", 409)
@@ -362,7 +362,7 @@ def _mark(live: Live, name: object, length: object) -> str:
     return f'marked "{mark.target}" at {mark.elapsed_s:.1f} s'
 
 
-def _refuse_if_in_vain(live: Live, kind: str, target: str, options: str) -> None:
+def _refuse_if_in_vain(live: LiveRun, kind: str, target: str, options: str) -> None:
     """A fault that was asked for and cannot be done would make the verdict unknown. Errors: BadRequest."""
     status = live.status(fresh=True)
     if status.reply is None:

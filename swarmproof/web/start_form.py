@@ -34,7 +34,7 @@ from swarmproof.records.loads.profile import LoadProfile
 from swarmproof.records.loads.resolution import LoadOptions, declared_class, resolve
 from swarmproof.web.form_fields import declared_profile, is_host_unused, label_of, why_invalid
 from swarmproof.web.form_values import StartForm, means
-from swarmproof.web.live_run import Live
+from swarmproof.web.live_run import LiveRun
 
 #: How long a request waits for the previous test's verdict. Clients and proxies often give up after 30 s.
 _WAIT_S: Final = 25.0
@@ -45,7 +45,7 @@ _EDITABLE: Final = ("user_count", "spawn_rate", "profile")
 class SwarmGate:
     """The hooks before and after Locust's handler of `/swarm`."""
 
-    def __init__(self, environment: Environment, live: Live, values: StartForm) -> None:
+    def __init__(self, environment: Environment, live: LiveRun, values: StartForm) -> None:
         self._environment, self._live, self._values = environment, live, values
 
     def install(self) -> None:

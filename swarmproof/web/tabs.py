@@ -11,7 +11,7 @@ from swarmproof.records.measurements.latency import Summary
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.report.pages.locust_tables import bounds_of, figures_of, observed
 from swarmproof.web.live_answers import answer_lines
-from swarmproof.web.live_run import Live
+from swarmproof.web.live_run import LiveRun
 from swarmproof.web.live_verdict import standing, why_no_run
 
 Row = dict[str, Any]
@@ -63,7 +63,7 @@ TABLES: Final = [
 ]
 
 
-def extended_stats(live: Live) -> list[dict[str, Any]]:
+def extended_stats(live: LiveRun) -> list[dict[str, Any]]:
     """The rows of all tabs, as Locust's page wants them in `extended_stats`. Never empty: a reason instead."""
     notes = [dict.fromkeys(COLUMNS[PERCENTILES], "") | {"operation": live.reset_note}] if live.reset_note else []
     return [
@@ -77,7 +77,7 @@ def _time(summary: Summary, time_us: float) -> int | str:
     return "–" if summary.is_untimed else round(time_us)
 
 
-def percentile_rows(live: Live) -> list[Row]:
+def percentile_rows(live: LiveRun) -> list[Row]:
     """Response and service time of each operation, in microseconds."""
     rows = [
         {
@@ -101,7 +101,7 @@ def percentile_rows(live: Live) -> list[Row]:
     return rows or [dict.fromkeys(COLUMNS[PERCENTILES], "") | {"operation": reason}]
 
 
-def fault_rows(live: Live) -> list[Row]:
+def fault_rows(live: LiveRun) -> list[Row]:
     """First the faults, the newest first, then who leads and how each process is."""
     status = live.status()
     rows = [
@@ -126,7 +126,7 @@ def fault_rows(live: Live) -> list[Row]:
     return [empty | row for row in rows]
 
 
-def verdict_rows(live: Live) -> list[Row]:
+def verdict_rows(live: LiveRun) -> list[Row]:
     """The verdict (or why there is none yet), the answers, each check, and the counterexample's operations."""
     now = standing(live)
     rows = [{"check": "VERDICT", "says": now.verdict.upper(), "because": now.summary}]
@@ -137,7 +137,7 @@ def verdict_rows(live: Live) -> list[Row]:
     return rows
 
 
-def _fault(live: Live, fault: FaultRecord, outage: dict[str, str]) -> Row:
+def _fault(live: LiveRun, fault: FaultRecord, outage: dict[str, str]) -> Row:
     figures, bounds = figures_of(fault, outage), bounds_of(fault, outage)
     return {
         "at": _seconds(live.elapsed_s(fault.effect_ns or fault.requested_ns)),

@@ -19,14 +19,14 @@ from swarmproof.report.topics.generator import backlog_text
 from swarmproof.report.topics.metrics import left_out, metric_table, selected
 from swarmproof.report.topics.services import service_series
 from swarmproof.web.live_answers import answer_lines
-from swarmproof.web.live_run import Live
+from swarmproof.web.live_run import LiveRun
 from swarmproof.web.live_verdict import standing, verdict_class
 
 #: The chart marks at most so many violations; the table counts all.
 MAX_MARKS: Final = 200
 
 
-def view(live: Live, now_ns: int) -> dict[str, Any]:
+def view(live: LiveRun, now_ns: int) -> dict[str, Any]:
     """Return everything that the page shows at the monotonic time `now_ns`."""
     status = live.status()
     now = standing(live)
@@ -103,7 +103,7 @@ def view(live: Live, now_ns: int) -> dict[str, Any]:
     }
 
 
-def _failures(live: Live, now_ns: int) -> list[tuple[int, str, str]] | None:
+def _failures(live: LiveRun, now_ns: int) -> list[tuple[int, str, str]] | None:
     """Return None until they have been counted. Thousands of long messages take seconds to redact."""
     key = "failures", live.is_loading, live.is_judging  # the verdict must not appear beside an earlier count
     return live.charts.background.get(key, now_ns, lambda: failure_rows(live.failures()))
@@ -113,7 +113,7 @@ def _leader(found: tuple[str, int] | None) -> dict[str, Any] | None:
     return {"name": found[0], "term": found[1]} if found else None
 
 
-def _metrics(live: Live) -> dict[str, Any]:
+def _metrics(live: LiveRun) -> dict[str, Any]:
     """Return the short table of the metrics so far, without the warm-up, and a note about what it lacks."""
     metrics = live.store.measured().metrics
     infos = selected(metrics, BUILT_IN)
@@ -122,7 +122,7 @@ def _metrics(live: Live) -> dict[str, Any]:
     return {"columns": columns, "rows": rows, "note": note}
 
 
-def _total(live: Live) -> dict[str, float | None]:
+def _total(live: LiveRun) -> dict[str, float | None]:
     total = live.total()
     dropped = next((line["dropped"] for line in interruptible(reversed(live.progress())) if "dropped" in line), 0)
     return {
@@ -135,7 +135,7 @@ def _total(live: Live) -> dict[str, float | None]:
     }
 
 
-def _series(live: Live, until_s: int | None) -> dict[str, Any]:
+def _series(live: LiveRun, until_s: int | None) -> dict[str, Any]:
     """Return the columns of `Chart.series` for all requests, `dropped`, and the `width` of a point in seconds.
 
     While the load runs, the axis extends to `until_s`: a second in which nothing ended is an outage, not the end.
@@ -144,7 +144,7 @@ def _series(live: Live, until_s: int | None) -> dict[str, Any]:
     return {**series, "width": axis.step, "dropped": _dropped(live, axis)}
 
 
-def _dropped(live: Live, axis: range) -> list[float]:
+def _dropped(live: LiveRun, axis: range) -> list[float]:
     """Return the rate of an open load's arrivals that no user was free to issue, at each point of the axis."""
     rates = [0.0] * len(axis)
     before = 0
@@ -159,7 +159,7 @@ def _dropped(live: Live, axis: range) -> list[float]:
     return rates
 
 
-def _faults(live: Live, until_s: int | None, stalls: list[Period]) -> list[dict[str, Any]]:
+def _faults(live: LiveRun, until_s: int | None, stalls: list[Period]) -> list[dict[str, Any]]:
     """Describe each fault. Its outages are those of outages.csv, or until that is written those found so far."""
     faults = live.faults()
     rows = live.outages() or live.charts.outage_rows(faults, live.facts(), until_s)
@@ -168,7 +168,7 @@ def _faults(live: Live, until_s: int | None, stalls: list[Period]) -> list[dict[
 
 
 def _fault(
-    live: Live, fault: FaultRecord, outage: dict[str, str], stalls: list[Period], recovery: RecoveryTime
+    live: LiveRun, fault: FaultRecord, outage: dict[str, str], stalls: list[Period], recovery: RecoveryTime
 ) -> dict[str, Any]:
     begin = live.elapsed_s(fault.effect_ns or fault.requested_ns)
     figures = figures_of(fault, outage, recovery)

@@ -12,7 +12,7 @@ import pytest
 import yaml
 from prometheus_client.parser import text_string_to_metric_families
 
-from swarmproof.load.process.measuring.generator_health import Health
+from swarmproof.load.process.measuring.generator_health import GeneratorHealth
 from swarmproof.records.measurements.latency import LatencyRecorder, LatencyStore
 from swarmproof.records.measurements.offered import Offered
 from swarmproof.records.measurements.violations import PAYLOAD, ViolationLog
@@ -170,7 +170,7 @@ def _exported(tmp_path: Path) -> set[str]:
     of = SimpleNamespace(
         run=run,
         store=store,
-        health=Health(),
+        health=GeneratorHealth(),
         offered=Offered(),
         lost_workers=set(),
         environment=SimpleNamespace(runner=runner),

@@ -23,12 +23,12 @@ from swarmproof.core import yielding
 from swarmproof.load.control.shared_slices import Slices
 from swarmproof.load.locust_adapter.default_options import form_options
 from swarmproof.load.locust_adapter.patches import without_wrapper
-from swarmproof.load.process.measuring.generator_health import Health
+from swarmproof.load.process.measuring.generator_health import GeneratorHealth
 from swarmproof.records.clock import read_clock
 from swarmproof.records.measurements.latency import FAILED, LatencyRecorder
 from swarmproof.records.measurements.offered import Offered
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
-from swarmproof.web.live_run import Live
+from swarmproof.web.live_run import LiveRun
 from swarmproof.web.monitoring import metrics, page_work
 from swarmproof.web.monitoring.page_work import BackgroundResults, in_slices
 from swarmproof.web.tabs import extended_stats
@@ -49,7 +49,7 @@ def running_for(seconds: int, folder: Path) -> Any:
     run.write_json(RUN_JSON, {"thresholds": {"p99": "< 1s", "fail_ratio": "< 50%"}})
     extension = extension_of(run, "running", start_ns=NOW_NS)
     extension.records = SimpleNamespace(note_start=lambda at_ns: setattr(extension, "start_ns", at_ns))
-    extension.health, extension.offered, extension.lost_workers = Health(), Offered(), set()
+    extension.health, extension.offered, extension.lost_workers = GeneratorHealth(), Offered(), set()
     add_past(extension, seconds, [f"GET /{letter}" for letter in "abcdefgh"])
     for number in range(seconds):
         stats.log_error("GET", "/a", f"order {number} failed")
@@ -59,7 +59,7 @@ def running_for(seconds: int, folder: Path) -> Any:
 
 def look(extension: Any, at_each_point: Callable[[], None]) -> dict[str, Any]:
     """Return the live page, after the tabs and the metrics."""
-    live, registry = Live(extension), CollectorRegistry()
+    live, registry = LiveRun(extension), CollectorRegistry()
     registry.register(metrics.RunCollector(extension))
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(Slices, "pause_if_due", lambda _: at_each_point())
@@ -108,7 +108,7 @@ def test_new_names_and_failures_may_arrive_at_any_point(tmp_path: Path, caplog: 
 
 
 def test_viewers_who_ask_at_once_read_each_record_once(tmp_path: Path) -> None:
-    live = Live(running_for(40, tmp_path))
+    live = LiveRun(running_for(40, tmp_path))
 
     def read() -> tuple[int, int, int]:
         with yielding.yielding_to(gevent.sleep):

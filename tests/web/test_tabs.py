@@ -10,7 +10,7 @@ from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.pages.locust_sections import tables_html
 from swarmproof.report.topics.table import names_with_total, percentile_table
-from swarmproof.web.live_run import Live
+from swarmproof.web.live_run import LiveRun
 from swarmproof.web.panels import MAX_CHART_FAULTS, PANELS, chart_faults, faults_panel, percentiles_panel
 from swarmproof.web.tabs import fault_rows
 from tests.support.browser import chromium, keep
@@ -37,7 +37,7 @@ class Timed(locust.User):
 """
 
 
-def live_with(times_ms: dict[str, list[tuple[float, float]]]) -> Live:
+def live_with(times_ms: dict[str, list[tuple[float, float]]]) -> LiveRun:
     """Each request is given by its wait before it was sent, and its service time."""
     recorder, store, end_ns = LatencyRecorder(), LatencyStore(), 100 * SECOND
     for name, requests in times_ms.items():
@@ -45,12 +45,12 @@ def live_with(times_ms: dict[str, list[tuple[float, float]]]) -> Live:
             sent_ns = end_ns - round(service_ms * 1e6)
             recorder.record(name, sent_ns - round(wait_ms * 1e6), sent_ns, end_ns)
     store.add(recorder.take())
-    return Live(extension_of(None, "running", store=store))
+    return LiveRun(extension_of(None, "running", store=store))
 
 
 def test_before_the_first_test_every_tab_says_why_it_is_empty() -> None:
     for panel in PANELS.values():
-        first, *_ = panel(Live(extension_of(None, "ready")))
+        first, *_ = panel(LiveRun(extension_of(None, "ready")))
         assert first.note or first.rows
 
 
@@ -88,7 +88,7 @@ def test_faults_come_first_and_the_newest_leads(tmp_path: Path) -> None:
         )
     append_fault(run, FaultRecord(11, "pause", "n9", requested_ns=120 * SECOND, error="there is no n9"))
     append_fault(run, FaultRecord(12, "pause", "n2", requested_ns=130 * SECOND))
-    live = Live(extension_of(run, "running", start_ns=100 * SECOND))
+    live = LiveRun(extension_of(run, "running", start_ns=100 * SECOND))
     faults, _ = faults_panel(live)
     assert [row[0].value for row in faults.rows] == [30, 20, *range(10, 0, -1)]
     assert [row[3].text for row in faults.rows[:2]] == ["in progress", "did not take effect: there is no n9"]

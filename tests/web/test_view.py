@@ -18,7 +18,7 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.service.diverted_samples import Diversion, RedirectKind
 from swarmproof.targets.runtime.control import ControlServer
 from swarmproof.web.live_charts import MAX_POINTS
-from swarmproof.web.live_run import NO_SUPERVISOR, Live, Status
+from swarmproof.web.live_run import NO_SUPERVISOR, LiveRun, SupervisorStatus
 from swarmproof.web.live_verdict import JUDGING, standing
 from swarmproof.web.routes import BadRequest, carry_out
 from swarmproof.web.tabs import COLUMNS, FAULTS, extended_stats, percentile_rows
@@ -44,7 +44,7 @@ def recorded(start_ns: int, seconds: int, *, skip: range = range(0), failed_at: 
 
 
 def test_before_the_first_test_every_table_says_so() -> None:
-    live = Live(extension_of(None, "ready"))
+    live = LiveRun(extension_of(None, "ready"))
     shown = view(live, time.monotonic_ns())
     assert shown["standing"]["verdict"] == "no run yet"
     assert shown["supervisor"] == {"available": False, "reason": NO_SUPERVISOR, "links": False, "active": []}
@@ -56,7 +56,7 @@ def test_before_the_first_test_every_table_says_so() -> None:
 
 def test_a_second_in_which_nothing_ended_is_shown_as_an_outage(run: RunDirectory) -> None:
     start = time.monotonic_ns() // SECOND * SECOND - 10 * SECOND
-    live = Live(extension_of(run, "running", start_ns=start, store=recorded(start, 10, skip=range(4, 6))))
+    live = LiveRun(extension_of(run, "running", start_ns=start, store=recorded(start, 10, skip=range(4, 6))))
     series = view(live, start + 10 * SECOND)["series"]
     assert series["ok"] == [10.0] * 4 + [0.0] * 2 + [10.0] * 4
     assert series["p50"][4:6] == [None, None]
@@ -65,7 +65,7 @@ def test_a_second_in_which_nothing_ended_is_shown_as_an_outage(run: RunDirectory
 
 
 def test_a_worker_is_named_while_its_records_are_behind(run: RunDirectory) -> None:
-    live, progress = Live(extension_of(run, "running", start_ns=time.monotonic_ns())), ProgressWriter(run)
+    live, progress = LiveRun(extension_of(run, "running", start_ns=time.monotonic_ns())), ProgressWriter(run)
     for line in ({"workers_behind": 1, "furthest_behind": "box_1", "backlog_bytes": 9}, {"users": 3}):
         progress.write(line)
         assert ("box_1" in view(live, time.monotonic_ns())["backlog"]) == ("workers_behind" in line)
@@ -75,7 +75,7 @@ def test_a_worker_is_named_while_its_records_are_behind(run: RunDirectory) -> No
 def test_a_late_report_of_a_worker_changes_seconds_that_seemed_complete(run: RunDirectory) -> None:
     start = time.monotonic_ns() // SECOND * SECOND - 10 * SECOND
     store = recorded(start, 10)
-    live = Live(extension_of(run, "running", start_ns=start, store=store))
+    live = LiveRun(extension_of(run, "running", start_ns=start, store=store))
     assert view(live, start + 10 * SECOND)["series"]["ok"] == [10.0] * 10
     late = LatencyRecorder()
     late.record("kv put", start, start, start + 5_000_000)
@@ -85,7 +85,7 @@ def test_a_late_report_of_a_worker_changes_seconds_that_seemed_complete(run: Run
 
 def test_a_long_run_is_shown_in_wider_stretches_with_the_same_sum(run: RunDirectory) -> None:
     start = time.monotonic_ns() // SECOND * SECOND - 1000 * SECOND
-    live = Live(extension_of(run, "stopped", start_ns=start, store=recorded(start, 1000)))
+    live = LiveRun(extension_of(run, "stopped", start_ns=start, store=recorded(start, 1000)))
     series = view(live, time.monotonic_ns())["series"]
     assert len(series["t"]) <= MAX_POINTS
     # The last stretch is not full.
@@ -94,7 +94,7 @@ def test_a_long_run_is_shown_in_wider_stretches_with_the_same_sum(run: RunDirect
 
 def test_a_broken_reply_makes_a_run_invalid_at_once_and_a_late_one_does_not(run: RunDirectory) -> None:
     start = time.monotonic_ns()
-    live = Live(extension_of(run, "running", start_ns=start, store=recorded(start, 1)))
+    live = LiveRun(extension_of(run, "running", start_ns=start, store=recorded(start, 1)))
     log = ViolationLog(run.violations_dir / "w.jsonl", "w")
     log.add(LATE, "kv put", at_ns=start + SECOND)
     log.flush()
@@ -113,7 +113,7 @@ def test_a_broken_reply_makes_a_run_invalid_at_once_and_a_late_one_does_not(run:
 
 def test_refused_connections_leave_a_gap_in_the_response_times(run: RunDirectory) -> None:
     start = 1000 * SECOND
-    live = Live(extension_of(run, "running", start_ns=start, store=recorded(start, 3, failed_at=1)))
+    live = LiveRun(extension_of(run, "running", start_ns=start, store=recorded(start, 3, failed_at=1)))
     series = view(live, start + 3 * SECOND)["series"]
     assert ([p50 is None for p50 in series["p50"]], series["failed"]) == ([False, True, False], [0, 10, 0])
 
@@ -123,7 +123,7 @@ def test_faults_and_leaders_have_times_from_the_start_of_the_load(run: RunDirect
     append_leader(run, Leader(start - SECOND, "raft", "n1", 1))
     fault = FaultRecord(1, "kill", "leader", "n1", requested_ns=start + 2 * SECOND)
     append_fault(run, fault)
-    live = Live(extension_of(run, "running", start_ns=start, store=recorded(start, 3)))
+    live = LiveRun(extension_of(run, "running", start_ns=start, store=recorded(start, 3)))
     assert view(live, start + 3 * SECOND)["faults"][0]["pending"]
     fault.took_effect, fault.effect_ns, fault.observed = True, start + 2 * SECOND, "n1 is gone"
     fault.figures["first_ack_s"] = 0.5
@@ -141,7 +141,7 @@ def test_faults_and_leaders_have_times_from_the_start_of_the_load(run: RunDirect
 @pytest.mark.parametrize("text", ["", "{", "[]", '{"checks": [1, {"name": null}]}', '{"verdict": "valid"}'])
 def test_a_verdict_that_is_half_there_is_no_mistake(run: RunDirectory, text: str) -> None:
     run.file("verdict.json").write_text(text)
-    live = Live(extension_of(run, "stopped", start_ns=1, store=recorded(time.monotonic_ns(), 1)))
+    live = LiveRun(extension_of(run, "stopped", start_ns=1, store=recorded(time.monotonic_ns(), 1)))
     assert standing(live).verdict in ("not judged", "unknown", "valid")
     assert view(live, time.monotonic_ns())["standing"]["summary"] is not None
 
@@ -149,7 +149,7 @@ def test_a_verdict_that_is_half_there_is_no_mistake(run: RunDirectory, text: str
 def test_the_plans_claim_and_a_loss_in_the_stores_words_are_told(run: RunDirectory) -> None:
     start = time.monotonic_ns()
     run.write_json("run.json", {"claims": "no lost writes"})
-    live = Live(extension_of(run, "running", start_ns=start, store=recorded(start, 1)))
+    live = LiveRun(extension_of(run, "running", start_ns=start, store=recorded(start, 1)))
     told = {name: because for name, _, because in standing(live).checks}
     assert told["linearizability"].endswith("no lost writes")
     check = {
@@ -163,7 +163,7 @@ def test_the_plans_claim_and_a_loss_in_the_stores_words_are_told(run: RunDirecto
 
 
 def test_percentiles_are_whole_microseconds_of_both_times(run: RunDirectory) -> None:
-    live = Live(extension_of(run, "running", store=recorded(time.monotonic_ns(), 1, failed_at=0)))
+    live = LiveRun(extension_of(run, "running", store=recorded(time.monotonic_ns(), 1, failed_at=0)))
     response, service = percentile_rows(live)
     assert (response["time"], service["time"]) == ("response", "service")
     assert response["mid"] == pytest.approx(2000, rel=0.01)
@@ -172,7 +172,7 @@ def test_percentiles_are_whole_microseconds_of_both_times(run: RunDirectory) -> 
 
 
 def test_nothing_is_broken_while_no_test_runs(run: RunDirectory) -> None:
-    live = Live(extension_of(run, "stopped"))
+    live = LiveRun(extension_of(run, "stopped"))
     with pytest.raises(BadRequest, match="no test is running"):
         carry_out(live, {"action": "kill", "target": "leader"})
 
@@ -185,7 +185,7 @@ def test_the_rate_is_of_seconds_that_are_over(run: RunDirectory) -> None:
     at_ns = start + 9 * SECOND + 1_000_000
     first_of_the_next.record("kv put", at_ns, at_ns, at_ns)
     store.add(first_of_the_next.take())
-    live = Live(extension_of(run, "running", start_ns=start, store=store))
+    live = LiveRun(extension_of(run, "running", start_ns=start, store=store))
     progress = ProgressWriter(run)
     progress.write({"at_ns": start + 9 * SECOND + 20_000_000})
     progress.close()
@@ -199,28 +199,28 @@ def test_seconds_that_not_all_workers_have_reported_are_left_out(run: RunDirecto
     start = time.monotonic_ns() // SECOND * SECOND - 10 * SECOND
     extension = extension_of(run, "running", start_ns=start, store=recorded(start, 10))
     extension.is_master = True
-    assert len(view(Live(extension), start + 10 * SECOND)["series"]["ok"]) == 10 - WORKERS_LAG_S
+    assert len(view(LiveRun(extension), start + 10 * SECOND)["series"]["ok"]) == 10 - WORKERS_LAG_S
 
 
 def test_after_the_test_the_rate_is_that_of_the_whole_run(run: RunDirectory) -> None:
     start = time.monotonic_ns() // SECOND * SECOND - 10 * SECOND
     store = recorded(start, 10)
     store.start_ns, store.end_ns = start, start + 20 * SECOND
-    assert view(Live(extension_of(run, "stopped", start_ns=start, store=store)), start + 30 * SECOND)["rate"] == 5
+    assert view(LiveRun(extension_of(run, "stopped", start_ns=start, store=store)), start + 30 * SECOND)["rate"] == 5
 
 
 def test_the_last_stretch_of_a_long_run_is_no_slower_for_being_shorter(run: RunDirectory) -> None:
     start = time.monotonic_ns() // SECOND * SECOND - 1000 * SECOND
     store = recorded(start, MAX_POINTS + 1)
     store.start_ns, store.end_ns = start, start + (MAX_POINTS + 1) * SECOND
-    series = view(Live(extension_of(run, "stopped", start_ns=start, store=store)), time.monotonic_ns())["series"]
+    series = view(LiveRun(extension_of(run, "stopped", start_ns=start, store=store)), time.monotonic_ns())["series"]
     assert (series["width"], set(series["ok"])) == (2, {10.0})
 
 
 def test_reasons_of_failures_are_shown_while_it_runs(run: RunDirectory) -> None:
     extension = extension_of(run, "running")
     extension.environment.runner.errors = {"x": StatsError("kv", "put", "<b>refused", occurrences=7)}
-    assert view(Live(extension), time.monotonic_ns())["failures"] == [(7, "kv put", "<b>refused")]
+    assert view(LiveRun(extension), time.monotonic_ns())["failures"] == [(7, "kv put", "<b>refused")]
 
 
 def test_a_second_that_the_load_did_not_fill_is_no_lull(run: RunDirectory) -> None:
@@ -233,7 +233,7 @@ def test_a_second_that_the_load_did_not_fill_is_no_lull(run: RunDirectory) -> No
     store = LatencyStore(start_ns=begin)
     store.end_ns = begin + 3 * SECOND
     store.add(recorder.take())
-    series = view(Live(extension_of(run, "stopped", start_ns=begin, store=store)), begin + 9 * SECOND)["series"]
+    series = view(LiveRun(extension_of(run, "stopped", start_ns=begin, store=store)), begin + 9 * SECOND)["series"]
     assert series["ok"] == [100.0] * 4
 
 
@@ -241,8 +241,8 @@ def in_vain(monkeypatch: pytest.MonkeyPatch, run: RunDirectory, killed: str, tar
     """What a button says that is pressed while `killed` is down."""
     nodes = [{"name": "n1", "cluster": "raft", "role": "leader", "term": 1}, {"name": "echo", "kind": "envelope"}]
     reply = {"targets": nodes, "faults": [{"id": 1, "kind": "kill", "chosen": killed}], "links": False}
-    live = Live(extension_of(run, "running"))
-    monkeypatch.setattr(live, "status", lambda **_: Status(reply))
+    live = LiveRun(extension_of(run, "running"))
+    monkeypatch.setattr(live, "status", lambda **_: SupervisorStatus(reply))
     monkeypatch.setattr(live, "command", lambda _: {"took_effect": True, "chosen": "n1", "observed": "n1 is gone"})
     try:
         return carry_out(live, {"action": "kill", "target": target})
@@ -266,7 +266,7 @@ def test_a_server_that_falls_silent_within_a_second_is_seen_to(run: RunDirectory
         recorder.record("kv put", at_ns, at_ns, at_ns)
     store = LatencyStore(start_ns=start)
     store.add(recorder.take())
-    series = view(Live(extension_of(run, "running", start_ns=start, store=store)), start + 4 * SECOND)["series"]
+    series = view(LiveRun(extension_of(run, "running", start_ns=start, store=store)), start + 4 * SECOND)["series"]
     assert series["ok"] == [100.0, 100.0, 30.0, 0.0]
 
 
@@ -277,7 +277,7 @@ def test_a_limit_on_the_rate_is_not_missed_for_seconds_that_workers_have_yet_to_
     fleet.is_master = True
     alone = extension_of(run, "running", start_ns=start, store=recorded(start, 17))  # a server that has fallen silent
     says = [
-        next(says for name, says, _ in standing(Live(extension)).checks if name == "threshold")
+        next(says for name, says, _ in standing(LiveRun(extension)).checks if name == "threshold")
         for extension in (fleet, alone)
     ]
     assert says == ["so far", "missed"]
@@ -312,7 +312,7 @@ def test_a_limit_so_far_rests_only_on_the_samples_that_it_names(run: RunDirector
     store.evidence.custom.add("job")
     store.evidence.load.classes["Guest"].started = 1
     run.update_json("run.json", {"thresholds": split_limits(limit)})
-    live = Live(extension_of(run, "running", start_ns=first_s * SECOND, store=store))
+    live = LiveRun(extension_of(run, "running", start_ns=first_s * SECOND, store=store))
     (row,) = (row for row in standing(live).checks if row[0] == "threshold")
     assert row[1] == says
     assert shown in row[2]
@@ -322,7 +322,7 @@ def test_a_short_test_does_not_inherit_the_cached_status_of_the_previous_one(run
     monkeypatch.setattr("swarmproof.web.live_run.STATUS_FRESH_S", 60)
     extension, status = extension_of(run, "stopped"), {"stage": "judged"}
     extension.environment.parsed_options.run_planned = True
-    live = Live(extension)
+    live = LiveRun(extension)
     with closing(ControlServer(run, lambda _: status)):
         assert live.status().reply["stage"] == "judged"
         status["stage"] = "loading"

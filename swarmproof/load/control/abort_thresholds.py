@@ -26,7 +26,7 @@ from swarmproof.records.run.span import Span
 LEAST_S: Final = 5
 
 
-class Watch:
+class AbortWatch:
     """Checks those thresholds in `facts`, the content of run.json, that abort the run when they are missed."""
 
     def __init__(self, facts: dict[str, Any]) -> None:

@@ -10,7 +10,7 @@ from locust.runners import MasterRunner, WorkerRunner
 
 from swarmproof.load.locust_adapter.fast_requests.obstacles import find_obstacle
 from swarmproof.load.locust_adapter.fast_requests.switch import turn_off, turn_on
-from swarmproof.load.locust_adapter.runtime.optimizations import Obstacle
+from swarmproof.load.locust_adapter.runtime.optimizations import OptimizationObstacle
 from swarmproof.load.options.own import own_option
 from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.load.tracking.recorder import recorder
@@ -49,14 +49,14 @@ def on_test_start(environment: Environment, **_: Any) -> None:
         turn_on(_report)
     else:
         turn_off()
-        _report(Obstacle("HttpUser", "is the base of no user class"))
+        _report(OptimizationObstacle("HttpUser", "is the base of no user class"))
 
 
 def _has_http_user(environment: Environment) -> bool:
     return any(issubclass(user_class, HttpUser) for user_class in environment.user_classes)
 
 
-def _report(obstacle: Obstacle) -> None:
+def _report(obstacle: OptimizationObstacle) -> None:
     text = f"requests take the usual path despite --fast-requests, because {obstacle.subject} {obstacle.predicate}"
     logger.warning("%s", text)
     if recorder.run:

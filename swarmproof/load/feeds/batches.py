@@ -13,7 +13,7 @@ MAX_BATCH_ITEMS: Final = 1_000
 MAX_BATCH_BYTES: Final = 1 << 20
 
 
-class Item(NamedTuple):
+class BatchItem(NamedTuple):
     kind: str
     feed: str
     value: Any
@@ -23,9 +23,9 @@ class Item(NamedTuple):
         return len(self.value) if isinstance(self.value, bytes) else 0
 
 
-class Batch(NamedTuple):
+class ItemBatch(NamedTuple):
     first: int
-    items: Sequence[Item]
+    items: Sequence[BatchItem]
 
 
 class Receipt(NamedTuple):
@@ -33,12 +33,12 @@ class Receipt(NamedTuple):
     has_gap: bool
 
 
-class Outbox:
+class BatchOutbox:
     """The sender's side. It keeps each item until that is acknowledged."""
 
     def __init__(self) -> None:
-        self._unsent: deque[Item] = deque()
-        self._sent: deque[Item] = deque()
+        self._unsent: deque[BatchItem] = deque()
+        self._sent: deque[BatchItem] = deque()
         self._acknowledged = 0
         #: Of the items that it keeps.
         self.size_bytes = 0
@@ -46,24 +46,24 @@ class Outbox:
     def __len__(self) -> int:
         return len(self._sent) + len(self._unsent)
 
-    def add(self, item: Item) -> None:
+    def add(self, item: BatchItem) -> None:
         self._unsent.append(item)
         self.size_bytes += item.size_bytes
 
-    def batches(self) -> Iterator[Batch]:
+    def batches(self) -> Iterator[ItemBatch]:
         """Yield the items that have not been sent."""
         while self._unsent:
             first, size_bytes = self._acknowledged + len(self._sent), 0
-            items: list[Item] = []
+            items: list[BatchItem] = []
             while self._unsent and len(items) < MAX_BATCH_ITEMS and size_bytes < MAX_BATCH_BYTES:
                 items.append(self._unsent.popleft())
                 size_bytes += items[-1].size_bytes
             self._sent.extend(items)
-            yield Batch(first, items)
+            yield ItemBatch(first, items)
 
-    def empty_batch(self) -> Batch:
+    def empty_batch(self) -> ItemBatch:
         """Return a batch whose receipt shows whether all earlier ones have arrived."""
-        return Batch(self._acknowledged + len(self._sent), ())
+        return ItemBatch(self._acknowledged + len(self._sent), ())
 
     def rewind(self) -> None:
         """Send everything again that is not acknowledged."""
@@ -78,13 +78,13 @@ class Outbox:
             self.rewind()
 
 
-class Inbox:
+class BatchInbox:
     """The receiver's side."""
 
     def __init__(self) -> None:
         self._received = 0
 
-    def receive(self, batch: Batch) -> tuple[Sequence[Item], Receipt]:
+    def receive(self, batch: ItemBatch) -> tuple[Sequence[BatchItem], Receipt]:
         """Return the items that are next in the stream, and the receipt."""
         has_gap = batch.first > self._received
         items = () if has_gap else batch.items[self._received - batch.first :]

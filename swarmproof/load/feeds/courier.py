@@ -21,7 +21,7 @@ from locust.env import Environment
 from locust.exception import RPCError
 from locust.runners import MasterRunner, Runner, WorkerRunner
 
-from swarmproof.load.feeds.batches import Batch, Inbox, Item, Outbox, Receipt
+from swarmproof.load.feeds.batches import BatchInbox, BatchItem, BatchOutbox, ItemBatch, Receipt
 from swarmproof.load.feeds.sharing import GIVE_UP_S
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.runtime.internal_errors import attempt
@@ -40,7 +40,7 @@ class _Stream:
     """What the master has from one worker."""
 
     test: int
-    inbox: Inbox = field(default_factory=Inbox)
+    inbox: BatchInbox = field(default_factory=BatchInbox)
     #: Whether the master has begun another test since.
     is_outdated: bool = False
 
@@ -54,7 +54,7 @@ class Courier:
         #: Called before a worker sends, and after the master has received. They may add items, or send answers.
         self.before_send: list[Callable[[], None]] = []
         self.after_batch: list[Callable[[], None]] = []
-        self.outbox = Outbox()
+        self.outbox = BatchOutbox()
         self._runner: Runner | None = None
         self._streams: dict[str, _Stream] = {}
         self._test = 0
@@ -78,7 +78,7 @@ class Courier:
 
     def send(self, kind: str, feed: str, value: Any) -> None:
         """Send an item to the master. It does not block while users run."""
-        self.outbox.add(Item(kind, feed, value))
+        self.outbox.add(BatchItem(kind, feed, value))
         self.flush_soon()
 
     def flush_soon(self) -> None:
@@ -111,7 +111,7 @@ class Courier:
 
     def _begin_test(self, **_: Any) -> None:
         self._test += 1
-        self.outbox, self._has_stopped = Outbox(), False
+        self.outbox, self._has_stopped = BatchOutbox(), False
 
     def _end_test(self, **_: Any) -> None:
         """The worker may exit before it reads a receipt, so it repeats what may have been lost."""
@@ -130,7 +130,7 @@ class Courier:
                 with self._lock:
                     self._post(self.outbox.empty_batch(), wants_receipt=True)
 
-    def _post(self, batch: Batch, *, wants_receipt: bool = False) -> None:
+    def _post(self, batch: ItemBatch, *, wants_receipt: bool = False) -> None:
         if self._runner:
             with contextlib.suppress(RPCError):  # the next receipt shows the gap
                 self._runner.send_message(BATCH, {"test": self._test, "wants_receipt": wants_receipt} | batch._asdict())
@@ -156,7 +156,7 @@ class Courier:
             stream = self._streams[worker] = _Stream(data["test"])
         if stream.test != data["test"]:
             return
-        items, receipt = stream.inbox.receive(Batch(data["first"], data["items"]))
+        items, receipt = stream.inbox.receive(ItemBatch(data["first"], data["items"]))
         for kind, feed, value in () if stream.is_outdated else items:
             self.receivers[kind](worker, feed, value)
         for listener in self.after_batch:

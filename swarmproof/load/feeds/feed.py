@@ -29,7 +29,7 @@ from swarmproof.load.feeds.courier import COURIER
 from swarmproof.load.feeds.lending import Lender
 from swarmproof.load.feeds.queues.queue import FeedQueue
 from swarmproof.load.feeds.returning import COMING, GIVEN_BACK, INQUIRY, ReturningSource
-from swarmproof.load.feeds.rows import Format, Rows, SetupRows
+from swarmproof.load.feeds.rows import FileFormat, Rows, SetupRows
 from swarmproof.load.feeds.sharing import ROWS, WANTED, Asker, Supply
 from swarmproof.load.fleet.listening import protect_ports
 from swarmproof.load.locust_adapter.owners import follow_owners
@@ -93,7 +93,7 @@ class Feed:
                 self._path = beside
             FEED_FILES.add(str(self._path.absolute()))
         self._order = {"shuffle": shuffle, "circle": circle}
-        self._format = Format(encoding, delimiter, tuple(columns))
+        self._format = FileFormat(encoding, delimiter, tuple(columns))
         self._name = _fleet.name_of(self._path, (shuffle, circle, returning, self._format))
         _fleet.add(self)
 

@@ -26,7 +26,7 @@ _NUMBER: Final = re.compile(r"[+-]?\d[\d.:/-]*")
 _NAME: Final = re.compile(r"[^\W\d][\w .-]*")
 
 
-class Row(NamedTuple):
+class NumberedRow(NamedTuple):
     """Cells, and the line of the file that they begin in."""
 
     line: int
@@ -44,7 +44,7 @@ class Row(NamedTuple):
         return max((place for place, cell in enumerate(self.cells, 1) if cell.strip()), default=0)
 
 
-class Layout(NamedTuple):
+class TableLayout(NamedTuple):
     delimiter: str
     #: Whether a blank follows each separator, as in `user, password`.
     has_blanks: bool
@@ -52,7 +52,7 @@ class Layout(NamedTuple):
     titles: int
 
 
-def find_layout(file: TextIO, name: str, delimiter: str, *, has_header: bool) -> Layout:
+def find_layout(file: TextIO, name: str, delimiter: str, *, has_header: bool) -> TableLayout:
     """`delimiter` is the user's, or empty. Raises FeedError if the file can be read in two ways."""
     text = file.read(_SAMPLE_CHARS)
     file.seek(0)
@@ -91,7 +91,7 @@ class _Reading:
         self.rows = self._read(text)
         self.comments = self._count_comments()
         self.titles = self._count_titles() if has_header else 0
-        header, *below = self.rows[self.titles :] or [Row(0, [])]
+        header, *below = self.rows[self.titles :] or [NumberedRow(0, [])]
         if len(header.cells) > 1 and all(cell.startswith(" ") for cell in header.cells[1:]):
             self.has_blanks = True
             header, *below = [row for row in self._read(text) if row.line >= header.line] or [header]
@@ -101,15 +101,15 @@ class _Reading:
         if self.titles > self.comments and not self._is_set_off(self.titles):
             self.fits = self.fits and self.is_even
 
-    def layout(self) -> Layout:
-        return Layout(self.delimiter, self.has_blanks, self.titles)
+    def layout(self) -> TableLayout:
+        return TableLayout(self.delimiter, self.has_blanks, self.titles)
 
-    def _read(self, text: str) -> list[Row]:
+    def _read(self, text: str) -> list[NumberedRow]:
         reader = csv.reader(io.StringIO(text, newline=""), delimiter=self.delimiter, skipinitialspace=self.has_blanks)
         rows, line = [], 1
         with suppress(csv.Error):  # reported when the whole file is read
             for cells in reader:
-                rows.append(Row(line, cells))
+                rows.append(NumberedRow(line, cells))
                 line = reader.line_num + 1
         if len(text) == _SAMPLE_CHARS and len(rows) > 1:
             rows.pop()  # cut off

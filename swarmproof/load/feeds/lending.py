@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from time import monotonic
 from typing import Any, Final
 
-from swarmproof.load.feeds.sharing import MAX_ROWS_A_MESSAGE, Answer, Supply
+from swarmproof.load.feeds.sharing import MAX_ROWS_A_MESSAGE, LentRows, Supply
 
 logger = logging.getLogger(__name__)
 
@@ -34,7 +34,7 @@ class _Account:
     #: The number of its last question, when that came, its answer, and the users that this left waiting.
     question: int | None = None
     question_s: float = 0.0
-    answer: Answer = field(default_factory=Answer)
+    answer: LentRows = field(default_factory=LentRows)
     waiting: int = 0
     #: When the last inquiry was sent, and the first that it has not replied to.
     inquired_s: float = float("-inf")
@@ -122,13 +122,13 @@ class Lender:
         account = self._accounts[borrower]
         account.known_s, account.coming, account.unanswered_s = asked_s, coming, None
 
-    def answer(self, borrower: str, number: int, count: int) -> Answer:
+    def answer(self, borrower: str, number: int, count: int) -> LentRows:
         """Answer a question for `count` waiting users. The answer is the same when it is asked again."""
         account, now_s = self._accounts[borrower], monotonic()
         if number != account.question:
             rows = self._lend(borrower, count := min(count, MAX_ROWS_A_MESSAGE))
             account.question, account.question_s, account.waiting = number, now_s, count - len(rows)
-            account.answer = Answer(rows, self._refuse(account, now_s))
+            account.answer = LentRows(rows, self._refuse(account, now_s))
         return account.answer
 
     def _refuse(self, asking: _Account, now_s: float) -> int:

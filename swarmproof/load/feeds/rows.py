@@ -17,7 +17,7 @@ from swarmproof.core.portable import system
 from swarmproof.load.feeds.files import open_feed
 from swarmproof.load.feeds.json_files import JSON_SUFFIXES, json_rows
 from swarmproof.load.feeds.stray_rows import StrayRows
-from swarmproof.load.feeds.tables import IF_NO_HEADER, Table
+from swarmproof.load.feeds.tables import IF_NO_HEADER, FeedTable
 from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.load.script.feed_errors import FeedError
 from swarmproof.load.setups.values import encode
@@ -28,7 +28,7 @@ from swarmproof.records.storage.values import read_json
 logger = logging.getLogger(__name__)
 
 
-class Format(NamedTuple):
+class FileFormat(NamedTuple):
     """What the user says of a file that does not say it itself."""
 
     encoding: str = ""
@@ -39,7 +39,7 @@ class Format(NamedTuple):
 class Rows:
     """All rows of a file that has some. Raises FeedError."""
 
-    def __init__(self, path: Path, given: Format) -> None:
+    def __init__(self, path: Path, given: FileFormat) -> None:
         self._file = temporary_file_of(self)
         self._ends = array("Q", [0])
         #: The line of each row, only in `swarmproof try`.
@@ -86,14 +86,14 @@ class SetupRows:
         return encode(self._items[place])
 
 
-def _objects(path: Path, given: Format) -> Iterator[tuple[int, bytes]]:
+def _objects(path: Path, given: FileFormat) -> Iterator[tuple[int, bytes]]:
     """Yield each row with its line. Nothing here shows a column's name: a file's first row may have a password."""
     count, header = 0, None
     with open_feed(path, given.encoding) as file:
         if path.suffix.lower() in JSON_SUFFIXES:
             rows = json_rows(file, path)
         else:
-            table = Table(file, str(path), given.delimiter, given.columns)
+            table = FeedTable(file, str(path), given.delimiter, given.columns)
             rows, header = _table_objects(table, path), table.header
         for row in rows:
             count += 1
@@ -104,7 +104,7 @@ def _objects(path: Path, given: Format) -> Iterator[tuple[int, bytes]]:
     logger.info("%s: %d %s%s", path, count, "row" if count == 1 else "rows", below)
 
 
-def _table_objects(table: Table, path: Path) -> Iterator[tuple[int, bytes]]:
+def _table_objects(table: FeedTable, path: Path) -> Iterator[tuple[int, bytes]]:
     stray = StrayRows(table.header, table.width)
     for row in table:
         stray.add(row)

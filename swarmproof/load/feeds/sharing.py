@@ -44,7 +44,7 @@ GIVE_UP_S: Final = 30.0
 _POLL_S: Final = 0.05
 
 
-class Answer(NamedTuple):
+class LentRows(NamedTuple):
     """The reply to a question for the rows of a returning feed."""
 
     rows: Sequence[bytes] = ()

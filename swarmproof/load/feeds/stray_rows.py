@@ -8,7 +8,7 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from swarmproof.load.feeds.layouts import Row
+from swarmproof.load.feeds.layouts import NumberedRow
 from swarmproof.load.feeds.tables import IF_NO_HEADER
 
 #: Fewer rows show no pattern: in a column of 1, 2 and 3, the last is the sum by chance.
@@ -21,15 +21,15 @@ _DIGITS: Final = re.compile(r"\d+")
 class StrayRows:
     """Takes all rows of a table, in order."""
 
-    def __init__(self, header: Row | None, width: int) -> None:
+    def __init__(self, header: NumberedRow | None, width: int) -> None:
         self._header, self._width = header, width
-        self._first = self._last = Row(0, [])
+        self._first = self._last = NumberedRow(0, [])
         self._count = self._short_count = 0
         self._short_lines: list[int] = []
         #: The sums of the columns that have no text below the first row.
         self._sums = dict.fromkeys(range(width), 0.0)
 
-    def add(self, row: Row) -> None:
+    def add(self, row: NumberedRow) -> None:
         self._count, self._last = self._count + 1, row
         if row.is_short:
             self._short_count += 1
@@ -75,7 +75,7 @@ class StrayRows:
             yield f"line {self._last.line} has the sums of the rows above it; if it is a row of totals, delete it"
 
 
-def _are_alike(header: Row, row: Row) -> bool:
+def _are_alike(header: NumberedRow, row: NumberedRow) -> bool:
     """Whether a column's name and its first value differ at most in their digits, as `user1` and `user2` do."""
     pairs = zip(header.cells, row.cells, strict=False)
     return any(name.strip() and _DIGITS.sub("0", name) == _DIGITS.sub("0", cell) for name, cell in pairs)

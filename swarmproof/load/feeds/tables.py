@@ -6,7 +6,7 @@ from itertools import islice
 from typing import Final, TextIO
 
 from swarmproof.load.feeds.files import MAX_EMPTY_LINES, MAX_LINE_CHARS, bounded_lines
-from swarmproof.load.feeds.layouts import MAIL_ADDRESS, SEPARATORS, Row, find_layout
+from swarmproof.load.feeds.layouts import MAIL_ADDRESS, SEPARATORS, NumberedRow, find_layout
 from swarmproof.load.script.feed_errors import FeedError
 
 #: As many as a spreadsheet has.
@@ -16,7 +16,7 @@ IF_NO_HEADER: Final = 'if the file has no header, pass columns=["user", ...]'
 _NAME_ALL: Final = "name every column in a header of one row"
 
 
-class Table:
+class FeedTable:
     """Yields each row once, with at least a cell for each name. Raises FeedError.
 
     `delimiter` and `columns` are the user's, or empty. Without `columns`, the header names them.
@@ -35,9 +35,9 @@ class Table:
         if not self.names:
             raise FeedError(f"{name} is empty")
         #: The number of columns up to the last one with a name.
-        self.width = Row(0, self.names).width
+        self.width = NumberedRow(0, self.names).width
 
-    def __iter__(self) -> Iterator[Row]:
+    def __iter__(self) -> Iterator[NumberedRow]:
         names, header = self.names, self.header
         gaps = [place for place, column in enumerate(names) if not column]
         for number, row in enumerate(self._rows):
@@ -60,9 +60,9 @@ class Table:
             if may_be_header and cells[0].strip() == names[0] and list(map(str.strip, cells[: len(names)])) == names:
                 what = "repeats the header:" if header else "is a header: leave `columns` out, or"
                 raise self._error(row, f" {what} delete that line")
-            yield Row(row.line, cells, is_short=True) if is_short else row
+            yield NumberedRow(row.line, cells, is_short=True) if is_short else row
 
-    def _read(self, file: TextIO) -> Iterator[Row]:
+    def _read(self, file: TextIO) -> Iterator[NumberedRow]:
         """Yield the rows that are not empty."""
         name, layout = self._name, self._layout
         lines = bounded_lines(file, name)
@@ -71,7 +71,7 @@ class Table:
         try:
             for cells in reader:
                 if "".join(cells).strip():
-                    yield Row(line, cells)
+                    yield NumberedRow(line, cells)
                     last = reader.line_num
                 elif line - last > MAX_EMPTY_LINES:
                     raise FeedError(f"{name} has over {MAX_EMPTY_LINES:,} empty rows after line {last}: delete them")
@@ -87,7 +87,7 @@ class Table:
                 'cell as "...", with each quotation mark in it doubled'
             ) from None
 
-    def _names_in(self, header: Row) -> list[str]:
+    def _names_in(self, header: NumberedRow) -> list[str]:
         names = [cell.strip().strip("\ufeff") for cell in header.cells]
         if len(names) > MAX_COLUMNS:
             raise self._error(header, f" has {len(names):,} columns: keep at most {MAX_COLUMNS:,}")
@@ -100,11 +100,11 @@ class Table:
                 raise self._error(header, f": {problem}: rename one, or, {IF_NO_HEADER}")
         return names
 
-    def _too_long(self, row: Row) -> FeedError:
+    def _too_long(self, row: NumberedRow) -> FeedError:
         separator = SEPARATORS.get(self._layout.delimiter, "the separator")
         if_title = f"; if line {self.header.line} is a title, not a header, delete it" if self.header else ""
         problem = f"has {row.width} cells, and there are {len(self.names)} columns"
         return self._error(row, f" {problem}: put a cell with {separator} in it in quotes{if_title}")
 
-    def _error(self, row: Row, rest: str) -> FeedError:
+    def _error(self, row: NumberedRow, rest: str) -> FeedError:
         return FeedError(f"{self._name}, line {row.line}{rest}")

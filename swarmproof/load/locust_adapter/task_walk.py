@@ -30,7 +30,7 @@ BRIEF_WAIT_S: Final = 0.1
 TaskKey = tuple[type, Any]
 
 
-class Observer(Protocol):
+class WalkObserver(Protocol):
     def begin(self, name: str, function: Any, *, is_optional: bool = False) -> None:
         """A task set's hook begins. An optional one is left out if nothing happens in it."""
 
@@ -86,7 +86,7 @@ class TaskWalk:
     With `fresh_session`, each user stops after one task or sequence.
     """
 
-    def __init__(self, user_class: type, selected: str, observer: Observer, *, fresh_session: bool = False) -> None:
+    def __init__(self, user_class: type, selected: str, observer: WalkObserver, *, fresh_session: bool = False) -> None:
         self._user_class, self._selected, self._observer = user_class, selected, observer
         self.begun: set[TaskKey] = set()
         #: The tasks of the latest `retry`, and how many entries all its calls took from `begun`.

@@ -11,7 +11,7 @@ import gevent
 
 from swarmproof.core.yielding import yielding_to
 from swarmproof.judge.limit_language.limits import Limit
-from swarmproof.load.control.abort_thresholds import Watch
+from swarmproof.load.control.abort_thresholds import AbortWatch
 from swarmproof.load.control.shared_slices import Slices
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.records.measurements.latency import LatencyStore
@@ -24,7 +24,7 @@ _SHARE, _SHARE_WITH_WINDOW = 0.05, 0.2
 class AbortChecks:
     """`abort` is called with the description of a miss."""
 
-    def __init__(self, watch: Watch, abort: Callable[[str], None]) -> None:
+    def __init__(self, watch: AbortWatch, abort: Callable[[str], None]) -> None:
         self.watch: Final = watch
         self._abort = abort
         self._jobs: dict[Limit, gevent.Greenlet] = {}

@@ -1,4 +1,4 @@
-"""Attaches the extension to Locust when it is imported: adds its options, and a `Commander` or `Worker` per process.
+"""Attaches the extension to Locust when it is imported: adds its options, and a `RunExtension` per process.
 
 It works the same in a local runner, with ``--master``, ``--worker`` or ``--processes``, and in the web UI. The master
 or local runner creates the run directory. Workers on its machine write into that; others send their records with
@@ -49,7 +49,7 @@ from swarmproof.load.process.preparation.idle_options import refuse_idle_options
 from swarmproof.load.process.processes.attached import EXTENSION
 from swarmproof.load.process.processes.master import Commander
 from swarmproof.load.process.processes.stop_test_handler import StopTestHandler
-from swarmproof.load.process.processes.worker import Worker
+from swarmproof.load.process.processes.worker import WorkerExtension
 from swarmproof.load.process.verdicts.claims import needs_records, needs_verdict
 from swarmproof.load.process.verdicts.verdict import stream_of
 from swarmproof.load.script import split_times
@@ -108,7 +108,7 @@ def _on_init(environment: Environment, **_: Any) -> None:
         ask_for_details()
     report_unreadable_bodies()
     repeated_tracebacks.watch(environment, is_worker=is_worker)
-    extension = Worker(environment) if is_worker else Commander(environment)
+    extension = WorkerExtension(environment) if is_worker else Commander(environment)
     EXTENSION.set(environment, extension)
     if isinstance(extension, Commander):
         COMMANDER.set(environment, extension)

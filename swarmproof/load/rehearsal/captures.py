@@ -29,7 +29,7 @@ _MAX_PUSHES: Final = 3
 
 
 @dataclass
-class Traffic:
+class UserTraffic:
     """What one user's connections have carried since its last request event."""
 
     payload: Any = None
@@ -71,10 +71,10 @@ class Traffic:
         if self.received:
             self.pushed, self.received = b"" if self.is_websocket else bytes(self.received), bytearray()
 
-    def take(self, *, is_connect: bool) -> Traffic:
+    def take(self, *, is_connect: bool) -> UserTraffic:
         """A connection attempt is reported after the requests of `on_connect`, so its handshake is kept until then."""
         if is_connect:
-            taken = Traffic(opening=self.opening, greeting=self.greeting)
+            taken = UserTraffic(opening=self.opening, greeting=self.greeting)
             self.opening, self.greeting = b"", bytearray()
         else:
             taken = replace(self, opening=b"", greeting=bytearray())
@@ -92,7 +92,7 @@ def _start_of(data: object) -> bytes:
 @dataclass
 class Capture:
     raw: RawExchange
-    traffic: Traffic
+    traffic: UserTraffic
     took_ms: float | None
     place: str
     is_http: bool

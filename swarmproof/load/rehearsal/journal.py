@@ -21,7 +21,7 @@ from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.core.script_objects import attribute_of
 from swarmproof.load.locust_adapter.http_clients.caught_responses import was_entered
 from swarmproof.load.locust_adapter.http_clients.diversions import diversion_of
-from swarmproof.load.rehearsal.captures import Capture, Traffic
+from swarmproof.load.rehearsal.captures import Capture, UserTraffic
 from swarmproof.load.rehearsal.logins import Logins
 from swarmproof.load.rehearsal.variables import script_frames, values_at
 from swarmproof.load.script.exchanges import DETAILED_CHARS, RawExchange
@@ -132,7 +132,7 @@ class Actor:
     """A user or reader, with the greenlets and connections that it starts."""
 
     step: OpenStep | None = None
-    traffic: Traffic = field(default_factory=Traffic)
+    traffic: UserTraffic = field(default_factory=UserTraffic)
     #: The first POST of `on_start`, which is shown once if a later step is denied.
     first_post: Capture | None = None
     logins: Logins = field(default_factory=Logins)
@@ -318,7 +318,7 @@ class Journal:
         if is_push:
             self._actor.traffic.note_push()
             step.arrived.add(time.monotonic_ns())
-        traffic = Traffic() if is_push else self._actor.traffic.take(is_connect=name == CONNECT)
+        traffic = UserTraffic() if is_push else self._actor.traffic.take(is_connect=name == CONNECT)
         raw = RawExchange(request_type, name, response, exception, traffic.payload)
         place = _calling_place()
         took = event.get("response_time")
@@ -378,7 +378,7 @@ class Journal:
         response, step = send(), self.current
         if arguments.get("catch_response") and not is_observing():
             raw, place = RawExchange(arguments["method"], arguments["url"], response), _calling_place()
-            capture = Capture(raw, Traffic(), None, place, is_http=True, key=(raw.status, place))
+            capture = Capture(raw, UserTraffic(), None, place, is_http=True, key=(raw.status, place))
             waiting = [pair for pair in step.unreported if not was_entered(pair[0])]
             step.unreported = [*waiting[:_MAX_REQUESTS], (response, capture)]
         return response

@@ -35,7 +35,7 @@ from swarmproof.load.locust_adapter.environment.parts import available_classes, 
 from swarmproof.load.locust_adapter.task_lists import task_name, unrunnable_functions
 from swarmproof.load.locust_adapter.task_walk import TaskKey, TaskWalk
 from swarmproof.load.locust_adapter.users import replace_run, wrap_on_stop
-from swarmproof.load.locust_adapter.visits.leftovers import Leftovers
+from swarmproof.load.locust_adapter.visits.leftovers import VisitorLeftovers
 from swarmproof.load.locust_adapter.visits.slots import VisitOver
 from swarmproof.load.options.profiles import profile_of
 from swarmproof.load.rehearsal.journal import Journal, OpenStep, is_synchronizing, script_lines
@@ -64,8 +64,8 @@ class ClassRehearsal:
     ) -> None:
         self._class, self._name, self._journal, self._limits = user_class, user_class.__name__, journal, limits
         self._fresh_session = fresh_session
-        self._leftovers: Leftovers | None = None
-        self._connected: list[tuple[Leftovers, Any]] = []
+        self._leftovers: VisitorLeftovers | None = None
+        self._connected: list[tuple[VisitorLeftovers, Any]] = []
         self._walk = TaskWalk(user_class, selected, self, fresh_session=fresh_session)
         self.has_run_tasks, self._may_go_on = Event(), Event()
         self._may_stop = False
@@ -126,7 +126,7 @@ class ClassRehearsal:
     def _run(self, runner: Runner) -> None:
         """A user that stops itself is replaced for the remaining tasks."""
         try:
-            leftovers = Leftovers()
+            leftovers = VisitorLeftovers()
             self._leftovers = leftovers if self._fresh_session else None
             while self._spawn(runner):
                 before = self._walk.progress

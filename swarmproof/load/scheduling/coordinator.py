@@ -16,7 +16,7 @@ from swarmproof.load.locust_adapter.membership.heartbeats import is_silent
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.load.scheduling.group_coordinator import GroupCoordinator
-from swarmproof.load.scheduling.messages import Status
+from swarmproof.load.scheduling.messages import GroupStatus
 from swarmproof.load.scheduling.timing.open_load import schedule_for
 from swarmproof.records.breakdown.steps import has_one_level
 from swarmproof.records.clock import clock_name, read_clock
@@ -122,7 +122,7 @@ class Coordinator:
 
     def note(self, worker: str, statuses: Mapping[str, Mapping[str, Any]], *, is_periodic: bool = False) -> None:
         for name, fields in statuses.items():
-            group, status = self.groups[name], Status(**fields)
+            group, status = self.groups[name], GroupStatus(**fields)
             if group.done_ns is None and (status.is_done or (status.ended_seats and not status.users)):
                 self._has_news.set()
             group.note(worker, status)

@@ -15,7 +15,7 @@ from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.locust_adapter.users import wait_interruptibly
 from swarmproof.load.scheduling.gate import ClassTally, Gate, RateGate
-from swarmproof.load.scheduling.messages import Order, Status
+from swarmproof.load.scheduling.messages import GroupOrder, GroupStatus
 from swarmproof.load.scheduling.timing.pace import Pace
 from swarmproof.load.scheduling.user_pool import UserPool
 from swarmproof.load.tracking.recorder import recorder
@@ -45,9 +45,9 @@ class Executor:
         self.environment, self.group, self.notify, self._has_neighbors = environment, group, notify, has_neighbors
         self.scheduled = frozenset(group.classes) - frozenset(group.unscheduled)
         self.pool = None if group.is_common else UserPool(environment, group, self.on_leave)
-        self.state = Status(has_users=not group.is_common)
+        self.state = GroupStatus(has_users=not group.is_common)
         self._has_rate, self.has_load = bool(group.rate), bool(group.iterations) or not group.is_common
-        #: As in `Order`, but monotonic.
+        #: As in `GroupOrder`, but monotonic.
         self.start_ns = self.end_ns = self.cap_ns = self.leave_ns = NEVER
         self.running_tasks = self.last_start_ns = 0
         self.tallies: defaultdict[str, ClassTally] = defaultdict(ClassTally)
@@ -55,7 +55,7 @@ class Executor:
         self._is_open, self._has_order = Event(), Event()
         self.greenlets = Group()
 
-    def follow(self, start_ns: int, order: Order) -> None:
+    def follow(self, start_ns: int, order: GroupOrder) -> None:
         """Carry out an order. `start_ns` is the group's start (monotonic)."""
         if self.start_ns == NEVER:
             self.start_ns = start_ns
@@ -85,7 +85,7 @@ class Executor:
         self.cap_ns = min(self.cap_ns, self.leave_ns + round(timeout_s * NS_PER_S))
         self._has_order.set()
 
-    def status(self, *, is_complete: bool) -> Status:
+    def status(self, *, is_complete: bool) -> GroupStatus:
         """Return the next status to send. Unless it `is_complete`, it may leave out what has not changed."""
         self._record_tallies(monotonic_ns())
         if pool := self.pool:

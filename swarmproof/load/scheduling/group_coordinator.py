@@ -13,8 +13,8 @@ from typing import Final
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.scheduling.division import Iterations, Seats, deal_positions
-from swarmproof.load.scheduling.messages import LAST_ARRIVALS_S, SHARED, Order, Status
-from swarmproof.load.scheduling.timing.arrivals import Schedule
+from swarmproof.load.scheduling.messages import LAST_ARRIVALS_S, SHARED, GroupOrder, GroupStatus
+from swarmproof.load.scheduling.timing.arrivals import ArrivalSchedule
 from swarmproof.records.loads.outcome import Ending, GroupOutcome
 from swarmproof.records.loads.profile import REQUESTS, LoadGroup
 
@@ -32,14 +32,14 @@ class GroupCoordinator:
     A process that `is_alone` has all arrivals even while it has no users, and counts them as dropped.
     """
 
-    def __init__(self, group: LoadGroup, schedule: Schedule | None, *, is_alone: bool = False) -> None:
+    def __init__(self, group: LoadGroup, schedule: ArrivalSchedule | None, *, is_alone: bool = False) -> None:
         self.group, self._schedule, self._is_alone = group, schedule, is_alone
         self._planned = schedule
         self._spikes: dict[int, tuple[int, int, int]] = {}  # by their begin
         self.start_ns = round(group.start_s * NS_PER_S)
         #: Until `start_at`, it must not be updated, and `start_ns` is only an estimate.
         self.is_waiting = group.is_waiting
-        self.statuses: dict[str, Status] = {}
+        self.statuses: dict[str, GroupStatus] = {}
         self.end_ns = None if group.end_s is None else round(group.end_s * NS_PER_S) - self.start_ns
         self._cap_ns: int | None = None
         self.done_ns: int | None = None
@@ -93,7 +93,7 @@ class GroupCoordinator:
         self._tell(self.statuses)
         return self.due(end_ns) - self.due(begin_ns)
 
-    def note(self, worker: str, status: Status) -> None:
+    def note(self, worker: str, status: GroupStatus) -> None:
         self.statuses[worker] = status
         self._seats.ended.update(status.ended_seats)
         if status.has_given_up_seats:
@@ -135,7 +135,7 @@ class GroupCoordinator:
             self.end_at(now_ns, Ending.COMPLETE if self._has_begun_all() else Ending.NO_USERS)
             self.done_ns = now_ns
 
-    def take_orders(self) -> dict[str, Order]:
+    def take_orders(self) -> dict[str, GroupOrder]:
         """Return the orders for the workers whose work has changed."""
         return {worker: self._order_for(worker) for worker in list(self._unsent) if worker in self._heard}
 
@@ -155,10 +155,10 @@ class GroupCoordinator:
         for worker in workers:
             self._unsent[worker].update(keys)
 
-    def _order_for(self, worker: str) -> Order:
+    def _order_for(self, worker: str) -> GroupOrder:
         keys = self._unsent.pop(worker) | ({SHARED} if self._is_shared else set())
         self._numbers[worker] += 1
-        return Order(
+        return GroupOrder(
             number=self._numbers[worker],
             end_ns=self.end_ns,
             cap_ns=self._cap_ns,

@@ -17,7 +17,7 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.scheduling.executor import NEVER, Executor, wait_until
 from swarmproof.load.scheduling.gate import Gate
-from swarmproof.load.scheduling.messages import SHARED, Order, Status
+from swarmproof.load.scheduling.messages import SHARED, GroupOrder, GroupStatus
 from swarmproof.records.loads.profile import LoadGroup
 
 if TYPE_CHECKING:
@@ -70,7 +70,7 @@ class ClosedLoop(Executor):
         self._level = 0  # the number of users that the stages ask of the whole fleet
         self._ended_seats: set[int] = set()
 
-    def follow(self, start_ns: int, order: Order) -> None:
+    def follow(self, start_ns: int, order: GroupOrder) -> None:
         if self.pool and self.start_ns == NEVER:
             self.greenlets.spawn(self._follow_stages, start_ns)
         super().follow(start_ns, order)
@@ -79,7 +79,7 @@ class ClosedLoop(Executor):
         if self.pool:
             self._fill(self.pool.set_seats(order.seats))
 
-    def status(self, *, is_complete: bool) -> Status:
+    def status(self, *, is_complete: bool) -> GroupStatus:
         stocks = {key: self._stocks[key] for key in (self._stocks if is_complete else self._changed)}
         is_open = monotonic_ns() < self.end_ns
         self.state.iterations = {

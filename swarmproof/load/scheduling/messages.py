@@ -19,7 +19,7 @@ ON_STOP_S: Final = 30.0
 
 
 @dataclass
-class Order:
+class GroupOrder:
     """From the coordinator to a participant."""
 
     number: int = 0
@@ -41,7 +41,7 @@ class Order:
 
 
 @dataclass
-class Status:
+class GroupStatus:
     """From a participant to the coordinator. The counts are as in `GroupOutcome`."""
 
     #: The number of the last order that it has carried out.

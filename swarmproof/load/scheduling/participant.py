@@ -15,7 +15,7 @@ from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.scheduling.executor import Executor, wait_until
 from swarmproof.load.scheduling.loops import ClosedLoop
-from swarmproof.load.scheduling.messages import Order
+from swarmproof.load.scheduling.messages import GroupOrder
 from swarmproof.load.scheduling.rates import RequestRate, TaskRate
 from swarmproof.records.clock import check_wall_clock, clock_name, read_clock, shift_ns
 from swarmproof.records.loads.profile import TASKS, LoadGroup, LoadProfile
@@ -26,7 +26,7 @@ _TICKS_PER_STATUS: Final = 10
 #: Limits the messages of a worker whose many users ask for iterations one after another.
 _BETWEEN_STATUSES_S: Final = 0.005
 
-#: The fields of a `Status`, by group.
+#: The fields of a `GroupStatus`, by group.
 Statuses = dict[str, dict[str, Any]]
 
 
@@ -59,7 +59,7 @@ class Participant:
             if message["clock"] != clock_name():
                 check_wall_clock(message["reading"][1])
                 self._origin_ns += shift_ns(message["reading"], read_clock())
-        self.executors[message["group"]].follow(self._origin_ns + message["start_ns"], Order(**message["order"]))
+        self.executors[message["group"]].follow(self._origin_ns + message["start_ns"], GroupOrder(**message["order"]))
 
     def statuses(self) -> Statuses:
         return {name: vars(executor.status(is_complete=True)) for name, executor in self.executors.items()}

@@ -19,9 +19,9 @@ from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.load.scheduling.executor import NEVER, Executor, wait_until
 from swarmproof.load.scheduling.gate import Gate
-from swarmproof.load.scheduling.messages import HANDOVER_S, LAST_ARRIVALS_S, Order, Status
+from swarmproof.load.scheduling.messages import HANDOVER_S, LAST_ARRIVALS_S, GroupOrder, GroupStatus
 from swarmproof.load.scheduling.timing.arrival_queue import MAX_PER_TURN, ArrivalQueue
-from swarmproof.load.scheduling.timing.arrivals import Arrivals, Share
+from swarmproof.load.scheduling.timing.arrivals import Arrivals, ArrivalShare
 from swarmproof.load.scheduling.timing.due_timer import DueTimer
 from swarmproof.load.scheduling.timing.open_load import OpenPace, TaskPace, schedule_for
 from swarmproof.load.scheduling.timing.pace import Pace
@@ -56,7 +56,7 @@ class RateExecutor(Executor):
         schedule = schedule_for(group, environment.parsed_options)
         assert schedule is not None
         self._arrivals = Arrivals(schedule, int(options.value(environment.parsed_options, "max_lateness") * NS_PER_S))
-        self._share: Share | None = None
+        self._share: ArrivalShare | None = None
         self._planned = schedule
         self._spikes: Sequence[tuple[int, int, int]] = []
 
@@ -65,7 +65,7 @@ class RateExecutor(Executor):
         """How many arrivals have found a user."""
         return self._arrivals.issued - self._backlog() - self.state.failed_starts
 
-    def follow(self, start_ns: int, order: Order) -> None:
+    def follow(self, start_ns: int, order: GroupOrder) -> None:
         super().follow(start_ns, order)
         self._arrivals.start(self.start_ns)
         if self.leave_ns != NEVER:
@@ -77,7 +77,7 @@ class RateExecutor(Executor):
             self._arrivals.reschedule(self._planned.with_spikes(order.spikes))
             if self._share:
                 self._take_share(self._share)  # the next arrival may be due earlier now
-        share = Share(order.share_from_ns, tuple(order.positions), order.cycle)
+        share = ArrivalShare(order.share_from_ns, tuple(order.positions), order.cycle)
         if self._share is None or share.index != self._share.index:
             if self._share and (late_ns := monotonic_ns() - self.start_ns - share.from_ns) > 0:
                 logger.warning(
@@ -95,7 +95,7 @@ class RateExecutor(Executor):
         if self.leave_ns == NEVER and self.start_ns != NEVER:
             self._arrivals.end_at(monotonic_ns() - self.start_ns)
 
-    def status(self, *, is_complete: bool) -> Status:
+    def status(self, *, is_complete: bool) -> GroupStatus:
         self.state.dropped, self.state.unissued = self._arrivals.dropped, self._arrivals.unissued
         return super().status(is_complete=is_complete)
 
@@ -108,7 +108,7 @@ class RateExecutor(Executor):
         super().stop()
         self._close()
 
-    def _take_share(self, share: Share) -> None:
+    def _take_share(self, share: ArrivalShare) -> None:
         raise NotImplementedError
 
     def _close(self) -> None:
@@ -155,7 +155,7 @@ class RequestRate(RateExecutor):
     def new_pace(self, user: User) -> Pace:
         return OpenPace(self.queue, user) if self.schedules(user) else Pace()
 
-    def status(self, *, is_complete: bool) -> Status:
+    def status(self, *, is_complete: bool) -> GroupStatus:
         self.state.started = self._arrivals.issued
         return super().status(is_complete=is_complete)
 
@@ -164,7 +164,7 @@ class RequestRate(RateExecutor):
         wait_until(lambda: not lanes or (self._has_issued_all() and self.queue.waiting >= lanes), LAST_ARRIVALS_S)
         self._close()
 
-    def _take_share(self, share: Share) -> None:
+    def _take_share(self, share: ArrivalShare) -> None:
         self.queue.share(share)
 
     def _close(self) -> None:
@@ -204,7 +204,7 @@ class TaskRate(RateExecutor):
         self._limit_left_ns = self._given_up = 0
         self._spawned_ns = self._first_ready_ns = 0
 
-    def follow(self, start_ns: int, order: Order) -> None:
+    def follow(self, start_ns: int, order: GroupOrder) -> None:
         super().follow(start_ns, order)
         if self.pool:
             self.pool.set_seats(order.seats)
@@ -286,7 +286,7 @@ class TaskRate(RateExecutor):
             self.state.failed_starts += 1
         self._arm()
 
-    def _take_share(self, share: Share) -> None:
+    def _take_share(self, share: ArrivalShare) -> None:
         self._arrivals.share(share)
         self._arm()
 

@@ -50,7 +50,7 @@ class _Spike:
 
 
 @dataclass(frozen=True)
-class Delivery:
+class SpikeDelivery:
     """What one process did during a spike."""
 
     #: The users that it was to add, and how many of them ran on average.
@@ -60,7 +60,7 @@ class Delivery:
     arrivals: Mapping[str, int]
 
 
-def delivered_share(due: Mapping[str, int], reports: Sequence[Delivery], processes: int) -> float:
+def delivered_share(due: Mapping[str, int], reports: Sequence[SpikeDelivery], processes: int) -> float:
     """Return `SpikeReply.delivered`. It is 0 if nothing was running that could be multiplied."""
     shares = []
     for name, count in due.items():
@@ -80,7 +80,7 @@ class Spikes:
         self._profile: LoadProfile | None = None  # None outside a test
         self._participant: Participant | None = None
         self._announced: dict[int, _Spike] = {}
-        self._reports: dict[int, list[Delivery]] = {}
+        self._reports: dict[int, list[SpikeDelivery]] = {}
         self._added: set[AddedUsers] = set()
         self._greenlets = Group()
 
@@ -129,7 +129,7 @@ class Spikes:
         begin_ns = monotonic_ns() + lead_ns
         spike = _Spike(request.id, request.factor, begin_ns, begin_ns + round(request.duration_s * NS_PER_S))
         files.answer(SpikeReply(id=spike.id, begin_ns=begin_ns))
-        reports: list[Delivery] = []
+        reports: list[SpikeDelivery] = []
         self._reports = {spike.id: reports}
         due = self._announce(spike, coordinator)
         while monotonic_ns() < spike.end_ns:
@@ -149,7 +149,7 @@ class Spikes:
         return coordinator.multiply(spike.begin_ns, spike.end_ns, spike.factor) if coordinator else {}
 
     def _on_report(self, msg: Any, **_: Any) -> None:
-        self._reports.get(msg.data["id"], []).append(Delivery(**msg.data["delivery"]))
+        self._reports.get(msg.data["id"], []).append(SpikeDelivery(**msg.data["delivery"]))
 
     # In a process with users.
 
@@ -173,7 +173,7 @@ class Spikes:
         wait_until(lambda: monotonic_ns() >= self._announced[spike_id].end_ns)
         end_ns = self._announced[spike_id].end_ns
         arrivals = {name: count - before[name] for name, count in self._started_arrivals().items()}
-        delivery = Delivery(sum(asked.values()), added.time_ns(end_ns) / (end_ns - spike.begin_ns), arrivals)
+        delivery = SpikeDelivery(sum(asked.values()), added.time_ns(end_ns) / (end_ns - spike.begin_ns), arrivals)
         self._send(_REPORT, {"id": spike_id, "delivery": vars(delivery)})
         added.stop(GRACE_S)
         self._added.discard(added)

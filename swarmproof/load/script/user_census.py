@@ -36,7 +36,7 @@ from swarmproof.load.locust_adapter.users import (
     unwrap_on_stop,
     wrap_on_stop,
 )
-from swarmproof.load.locust_adapter.visits.slots import Slot, VisitOver, is_visitor
+from swarmproof.load.locust_adapter.visits.slots import VisitorSlot, VisitOver, is_visitor
 from swarmproof.load.options.profiles import profile_of
 from swarmproof.load.script.pending_checks import has_pending_check
 from swarmproof.load.script.script_endings import is_error
@@ -92,7 +92,7 @@ class UserCensus:
             inherit_state()
             count_tasks(self._list_tasks, note_end)
             watch_users(runner_of(self._environment), self._on_asked, self._on_user_start)
-        Slot.observer, self._service = _VisitCensus(), ProcessService()
+        VisitorSlot.observer, self._service = _VisitCensus(), ProcessService()
         self._asked = {user_class.__name__: 0 for user_class in self._environment.user_classes}
         self._running, self._task_runs, self._listed_classes = Counter(), {}, set()
         self._is_loading, self._next_second, self._kept_ended = True, _this_second(), Counter()

@@ -37,7 +37,7 @@ class VisitSlot(Protocol):
 
 
 class VisitLeftovers(Protocol):
-    """See `visits.leftovers.Leftovers`."""
+    """See `visits.leftovers.VisitorLeftovers`."""
 
     spawned: set[Any]
     closers: list[Callable[[], None]]

@@ -16,7 +16,7 @@ from werkzeug.datastructures import ImmutableMultiDict
 from swarmproof.load.locust_adapter.environment.parts import app_of
 from swarmproof.load.locust_adapter.web.application import wrap_view
 from swarmproof.load.web_guard.origins import is_from_page
-from swarmproof.load.web_guard.script_options import Refused, ScriptOptions
+from swarmproof.load.web_guard.script_options import FormRefused, ScriptOptions
 
 if TYPE_CHECKING:
     from locust.web import WebUI
@@ -65,7 +65,7 @@ def _with_refusals(handler: Callable[[], Response | None]) -> Callable[[], Respo
     def handle() -> Response | None:
         try:
             return handler()
-        except Refused as error:
+        except FormRefused as error:
             return make_response({"success": False, "message": str(error)}, 400)
 
     return handle
@@ -98,11 +98,11 @@ def _check_user(web_ui: WebUI) -> None:
     except ValueError, RecursionError:
         settings = None
     if not isinstance(settings, dict):
-        raise Refused("the request is not a JSON object")
+        raise FormRefused("the request is not a JSON object")
     name = settings.get("user_class_name")
     classes = web_ui.environment.available_user_classes or {}
     if not isinstance(name, str) or name not in classes:
-        raise Refused("user_class_name must name a user class of the locustfile")
+        raise FormRefused("user_class_name must name a user class of the locustfile")
     names = _by_spelling(("user_class_name", "tasks", *classes[name].json()))
     _refuse_unknown(settings, names, "the settings of this user class")
     _refuse_files(settings.items(), (web_ui.template_args.get("users") or {}).get(name, {}))
@@ -126,10 +126,10 @@ def _by_spelling(names: Iterable[str]) -> dict[str, str]:
 def _refuse_unknown(sent: Iterable[str], known: Mapping[str, str], form: str) -> None:
     for name in sent:
         if name not in known:
-            raise Refused(f"{name[:_MAX_QUOTED_CHARS]!r} is not a field of {form}")
+            raise FormRefused(f"{name[:_MAX_QUOTED_CHARS]!r} is not a field of {form}")
 
 
 def _refuse_files(fields: Iterable[tuple[str, Any]], shown: Mapping[str, Any]) -> None:
     for name, value in fields:
         if _FILE_PARAMETER in unquote(re.sub(r"\s", "", str(value))).lower() and value != shown.get(name):
-            raise Refused(f"{_FILE_PARAMETER} names a file to write; give this address on the command line")
+            raise FormRefused(f"{_FILE_PARAMETER} names a file to write; give this address on the command line")

@@ -19,7 +19,7 @@ from swarmproof.load.locust_adapter.tags import are_tasks_filtered, unknown_tags
 from swarmproof.load.options.own import is_planned, own_name, own_option
 
 
-class Refused(Exception):
+class FormRefused(Exception):
     """Why the fields of a request are not accepted, in one sentence."""
 
 
@@ -85,12 +85,12 @@ class ScriptOptions:
             self._fixed |= {"stop_timeout", "exit_code_on_error"}
 
     def changes(self, fields: Mapping[str, list[str]]) -> dict[str, Any]:
-        """Parse the fields, and return those that differ from their option. Errors: Refused."""
+        """Parse the fields, and return those that differ from their option. Errors: FormRefused."""
         values = {name: self._parse(name, ",".join(texts)) for name, texts in fields.items() if any(texts)}
         changes = {name: value for name, value in values.items() if value != self._current(name)}
         for name, value in changes.items():
             if name not in self._fixed and (why := self._why_refused(name, value)):
-                raise Refused(why)
+                raise FormRefused(why)
         return changes
 
     def apply(self, changes: Mapping[str, Any]) -> list[str]:
@@ -115,7 +115,7 @@ class ScriptOptions:
         try:
             return parse(text)
         except ValueError, KeyError, OverflowError:
-            raise Refused(f"{name} must be {expected}") from None
+            raise FormRefused(f"{name} must be {expected}") from None
 
     def _why_refused(self, name: str, value: Any) -> str:
         environment = self._environment

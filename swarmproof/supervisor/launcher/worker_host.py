@@ -20,7 +20,7 @@ from swarmproof.load.fleet.joining.address import MasterAddress
 from swarmproof.load.fleet.joining.archive import locate, unpack, within
 from swarmproof.load.fleet.joining.curve import find_master
 from swarmproof.load.fleet.joining.download import connection_to
-from swarmproof.load.fleet.joining.messages import MASTER_VARIABLE, Files, Offer
+from swarmproof.load.fleet.joining.messages import MASTER_VARIABLE, BundleListing, Offer
 from swarmproof.load.fleet.joining.notices import MAX_PEER_CHARS
 from swarmproof.load.fleet.joining.scripts import digest_of
 from swarmproof.load.startup.jobs import COPY_VARIABLE, LOCUST_PROGRAM
@@ -112,7 +112,7 @@ class WorkerHost:
                 _stop(workers)
                 raise
 
-    def _unpack(self, files: Files, archive: bytes, root: str) -> _Script:
+    def _unpack(self, files: BundleListing, archive: bytes, root: str) -> _Script:
         unpack(io.BytesIO(archive), root)
         locustfiles = [locate(file, root, _PACKAGE) for file in files["locustfiles"]]
         import_path = [within(root, folder) for folder in files["import_path"]]

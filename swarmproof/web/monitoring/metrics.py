@@ -30,7 +30,7 @@ from swarmproof.core.yielding import interruptible
 from swarmproof.load.control.environment_state import SCHEDULER
 from swarmproof.load.locust_adapter.environment.parts import app_of
 from swarmproof.load.options.own import is_planned, own_option
-from swarmproof.load.process.measuring.generator_health import Health
+from swarmproof.load.process.measuring.generator_health import GeneratorHealth
 from swarmproof.load.process.output.metrics_options import metrics_port
 from swarmproof.load.web_guard.origins import guarded, metrics_problem
 from swarmproof.records.marks import as_of_now
@@ -98,7 +98,7 @@ MAX_ERRORS: Final = 100
 SCRAPERS: Final = 8
 
 
-class Run(Protocol):
+class ScrapedRun(Protocol):
     """The attributes that a scrape reads from the extension of a master or local runner."""
 
     environment: Environment
@@ -110,7 +110,7 @@ class Run(Protocol):
     def store(self) -> LatencyStore: ...
 
     @property
-    def health(self) -> Health: ...
+    def health(self) -> GeneratorHealth: ...
 
     @property
     def offered(self) -> Offered: ...
@@ -122,7 +122,7 @@ class Run(Protocol):
 class RunCollector(Collector):
     """Reads a run whenever it is scraped."""
 
-    def __init__(self, of: Run) -> None:
+    def __init__(self, of: ScrapedRun) -> None:
         self._of = of
         self._files = RunFiles()
         #: The code with which Locust is exiting, after a test that gets no verdict.
@@ -398,7 +398,7 @@ class MetricsServer:
         self._server.stop(timeout=0)
 
 
-def serve(of: Run) -> MetricsServer | None:
+def serve(of: ScrapedRun) -> MetricsServer | None:
     """Add ``/metrics`` to the web UI, and open a port for it if one is asked for."""
     registry = CollectorRegistry()
     registry.register(collector := RunCollector(of))

@@ -7,7 +7,7 @@ from prometheus_client import CollectorRegistry, generate_latest
 from prometheus_client.parser import text_string_to_metric_families
 
 from swarmproof.core.redaction import remember_secret
-from swarmproof.load.process.measuring.generator_health import Health
+from swarmproof.load.process.measuring.generator_health import GeneratorHealth
 from swarmproof.protocols.websocket import WebSocketClient
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.offered import Offered
@@ -21,7 +21,12 @@ def test_metrics_hide_secrets_and_merge_the_series_that_differ_only_in_them():
         stats.log_error("GET", f"/a?token=t{number}", ValueError(f"bad Made1upValue postgres://u:p{number}@db"))
     environment = SimpleNamespace(runner=SimpleNamespace(errors=stats.errors, user_count=0))
     run = SimpleNamespace(
-        environment=environment, run=None, store=LatencyStore(), health=Health(), offered=Offered(), lost_workers=set()
+        environment=environment,
+        run=None,
+        store=LatencyStore(),
+        health=GeneratorHealth(),
+        offered=Offered(),
+        lost_workers=set(),
     )
     registry = CollectorRegistry()
     registry.register(RunCollector(run))

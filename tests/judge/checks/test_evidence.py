@@ -117,11 +117,11 @@ def test_a_generator_without_descriptors_or_whose_users_never_ran_is_no_evidence
 
 
 def test_one_limit_decides_whether_the_event_loop_was_the_bottleneck(tmp_path: Path) -> None:
-    from swarmproof.load.process.measuring.generator_health import Health
+    from swarmproof.load.process.measuring.generator_health import GeneratorHealth
     from tests.load.process.measuring.samples import taken
 
     for lag_s in (MAX_HUB_LAG_S * 0.9, MAX_HUB_LAG_S * 1.1):
-        health = Health()
+        health = GeneratorHealth()
         health.add("p", taken([int(lag_s * 1e6)] * 100))
         check = judge(a_run(tmp_path, answered(), load=health.facts())).check("generator")
         assert (check.verdict == "unknown") == bool(health.advice()) == (lag_s > MAX_HUB_LAG_S)

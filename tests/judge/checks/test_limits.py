@@ -10,7 +10,7 @@ from swarmproof.judge.checks.performance.measuring import measure
 from swarmproof.judge.checks.performance.thresholds import evaluate
 from swarmproof.judge.history import read_history
 from swarmproof.judge.limit_language.limits import Limit, ThresholdError, read_limit, split_limits
-from swarmproof.load.control.abort_thresholds import Watch
+from swarmproof.load.control.abort_thresholds import AbortWatch
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.report.comparison.gate import read_change
@@ -193,7 +193,7 @@ def test_an_unclear_percentile_is_refused(left: str) -> None:
 def test_what_ends_a_run_and_what_is_measured_at_its_end_agree(begin_ms: int) -> None:
     store = thousand_a_second(begin_ms)
     for left in ("rate over 1s", "rate over 5s", "rate"):
-        kept, missed = (Watch({"thresholds": {left: f"> {bound} abort"}}) for bound in (990, 1010))
+        kept, missed = (AbortWatch({"thresholds": {left: f"> {bound} abort"}}) for bound in (990, 1010))
         for after_ms in range(6_000, 10_001, 500):
             now_ns = 100 * S + (begin_ms + after_ms) * MS
             assert kept.missed(store, now_ns, 100 * S + begin_ms * MS, has_workers=False) == ""

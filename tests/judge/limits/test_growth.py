@@ -9,7 +9,7 @@ import pytest
 from swarmproof.core.lookups import lookup, reading_once
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.limit_language.limits import split_limits
-from swarmproof.load.control.abort_thresholds import Watch
+from swarmproof.load.control.abort_thresholds import AbortWatch
 from swarmproof.records.measurements.generator_stalls import Stall
 from swarmproof.records.prometheus import PROMETHEUS_JSON, Answer, Answers, Series, write_answers
 from swarmproof.records.run_directory import RunDirectory
@@ -59,7 +59,7 @@ def check(names, limit):
 
 
 def abort(names, limit):
-    store, watch = case_with(names, limit).latency, Watch({"thresholds": split_limits(f"{limit} abort")})
+    store, watch = case_with(names, limit).latency, AbortWatch({"thresholds": split_limits(f"{limit} abort")})
     return lambda: watch.missed(store, ZERO + 10 * S, ZERO, has_workers=False)
 
 

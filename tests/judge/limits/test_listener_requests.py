@@ -3,7 +3,7 @@
 import pytest
 
 from swarmproof.judge.limit_language.limits import parse
-from swarmproof.load.control.abort_thresholds import Watch
+from swarmproof.load.control.abort_thresholds import AbortWatch
 from swarmproof.records.clock import read_clock
 from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyStore
 from swarmproof.supervisor.search.capacity.goal import Goal
@@ -71,7 +71,7 @@ def test_records_without_times_decide_only_counts():
     ],
 )
 def test_a_request_of_test_start_can_abort(limit, aborts):
-    watch = Watch(facts_with(f"{limit} abort"))
+    watch = AbortWatch(facts_with(f"{limit} abort"))
     assert bool(watch.missed(with_listeners().store(), ns(8), ns(0), has_workers=False)) is aborts
 
 

@@ -13,7 +13,7 @@ from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.checks.performance.redirect_signs import redirects_without_sign
 from swarmproof.judge.history import History
 from swarmproof.judge.limit_language.limits import parse
-from swarmproof.load.control.abort_thresholds import Watch
+from swarmproof.load.control.abort_thresholds import AbortWatch
 from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.measurements.latency import FAILED, LatencyRecorder
 from swarmproof.records.run.faults import FaultRecord
@@ -63,7 +63,7 @@ def test_a_slow_other_page_neither_misses_a_limit_nor_aborts(limit):
     for kind, holds in ((RedirectKind.TEMPORARY, None), (RedirectKind.MOVED, False)):
         store = Visits().reached(160, 0.01).diverted(40, 0.9, kind=kind).store()
         assert judged(store, limit)[0] is holds
-        assert bool(Watch(facts_with(f"{limit} abort")).missed(store, ns(20), ns(0), has_workers=False)) is (
+        assert bool(AbortWatch(facts_with(f"{limit} abort")).missed(store, ns(20), ns(0), has_workers=False)) is (
             holds is False
         )
 

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from swarmproof.judge.limit_language.limits import parse
-from swarmproof.load.control.abort_thresholds import Watch
+from swarmproof.load.control.abort_thresholds import AbortWatch
 from swarmproof.records.measurements.breakers import read_breakers
 from swarmproof.records.measurements.refused_calls import UNNAMED
 from swarmproof.records.run_directory import RunDirectory
@@ -50,7 +50,7 @@ def test_calls_refused_while_the_users_stop_count():
 @pytest.mark.parametrize(("name", "count"), [("GET /cart", 0), ("GET /cart", 50), ("GET /new", 50), (UNNAMED, 50)])
 def test_they_abort_a_run_and_fail_a_step_of_a_search(name, count):
     store = Load().refused(name, 8, count).store()
-    missed = Watch(facts_with("fail_ratio over 5s < 5% abort")).missed(store, ns(10), ns(0), has_workers=False)
+    missed = AbortWatch(facts_with("fail_ratio over 5s < 5% abort")).missed(store, ns(10), ns(0), has_workers=False)
     window = Window(store, START_S, START_S + 20, START_S + 21)
     breaches = list(window.breaches(Goal((parse("p50", "< 1s"),)), None))
     assert bool(missed) == bool(breaches) == bool(count)

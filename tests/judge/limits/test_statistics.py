@@ -10,7 +10,7 @@ from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.checks.performance.measuring import measure
 from swarmproof.judge.limit_language.limits import ThresholdError, parse
 from swarmproof.judge.limit_language.statistics import STATISTICS, Better, Source, Statistic, Unit
-from swarmproof.load.control.abort_thresholds import Watch
+from swarmproof.load.control.abort_thresholds import AbortWatch
 from swarmproof.records.measurements import metrics
 from swarmproof.records.measurements.histogram import highest_equivalent_us
 from swarmproof.records.measurements.latency import OK
@@ -110,7 +110,7 @@ def test_a_spread_of_each_name_is_not_failed_by_that_of_all():
 
 
 def test_a_run_is_aborted_in_the_first_window_that_misses_the_limit():
-    watch, store = Watch({"thresholds": {"stddev over 2s": "< 20ms abort"}}), store_of(TIMES_MS)
+    watch, store = AbortWatch({"thresholds": {"stddev over 2s": "< 20ms abort"}}), store_of(TIMES_MS)
     aborts = [bool(watch.missed(store, ZERO + end * S, ZERO - S, has_workers=False)) for end in range(2, 11)]
     assert aborts == [TIMES_MS[end - 2 : end].std() >= 20 for end in range(2, 11)]
     assert set(aborts) == {True, False}

@@ -19,7 +19,7 @@ from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.faults import append_fault, read_faults
 from swarmproof.records.run_directory import OUTAGES_CSV, RUN_JSON, RunDirectory
 from swarmproof.report.pages.html import write_html
-from swarmproof.web.live_run import Live
+from swarmproof.web.live_run import LiveRun
 from swarmproof.web.view import view
 from tests.judge.outages.cases.curves import NEVER, Load, between
 from tests.judge.outages.cases.downtime import analysed, blocked
@@ -48,7 +48,7 @@ def with_history(load: Load, run: RunDirectory, *, fails: bool) -> None:
 
 
 def live_page(load: Load, run: RunDirectory, store: LatencyStore, state: str, now_s: float) -> dict[str, Any]:
-    return view(Live(extension_of(run, state, start_ns=load.ns(0), store=store)), load.ns(now_s))
+    return view(LiveRun(extension_of(run, state, start_ns=load.ns(0), store=store)), load.ns(now_s))
 
 
 def report_data(run: RunDirectory) -> dict[str, Any]:

@@ -6,7 +6,7 @@ import pytest
 
 from swarmproof.judge.checks.performance.thresholds import evaluate
 from swarmproof.judge.outages.ending import awaited
-from swarmproof.load.control.abort_thresholds import Watch
+from swarmproof.load.control.abort_thresholds import AbortWatch
 from swarmproof.records.loads.resolution import DeclaredClass, LoadOptions, resolve
 from swarmproof.records.measurements.latency import OK
 from tests.judge.outages.simulator.sketch import Sketch
@@ -139,7 +139,7 @@ def test_a_backlog_that_is_served_in_the_silence_lowers_the_rate(world):
 @pytest.mark.parametrize("window", ["", " over 5s"])
 def test_only_an_unplanned_silence_aborts(world, admin, down_s, window):
     case = run_of(world.breaks("vanishes", down_s, 99, ADMIN), admin)
-    watch = Watch({"thresholds": {f"rate{{{ADMIN}}}{window}": "> 18 abort"}})
+    watch = AbortWatch({"thresholds": {f"rate{{{ADMIN}}}{window}": "> 18 abort"}})
     watch.load = case.info.load
     aborts = [at_s for at_s in range(50) if watch.missed(case.latency, world.ns(at_s), world.ns(0), has_workers=False)]
     assert min(aborts, default=99) == pytest.approx(down_s + 2, abs=2)

@@ -3,7 +3,15 @@
 from hypothesis import given, seed, settings
 from hypothesis import strategies as st
 
-from swarmproof.load.feeds.batches import MAX_BATCH_BYTES, MAX_BATCH_ITEMS, Batch, Inbox, Item, Outbox, Receipt
+from swarmproof.load.feeds.batches import (
+    MAX_BATCH_BYTES,
+    MAX_BATCH_ITEMS,
+    BatchInbox,
+    BatchItem,
+    BatchOutbox,
+    ItemBatch,
+    Receipt,
+)
 
 STEPS = st.lists(st.tuples(st.sampled_from(["add", "send", "ask", "batch", "receipt"]), st.integers(0, 9)), max_size=80)
 
@@ -12,9 +20,9 @@ STEPS = st.lists(st.tuples(st.sampled_from(["add", "send", "ask", "batch", "rece
 @settings(max_examples=200, deadline=None, database=None)
 @given(STEPS)
 def test_items_arrive_once_and_in_order(steps):
-    outbox, inbox = Outbox(), Inbox()
+    outbox, inbox = BatchOutbox(), BatchInbox()
     added, arrived = [], []
-    batches: list[Batch] = []  # any of them may arrive at any later time, or never
+    batches: list[ItemBatch] = []  # any of them may arrive at any later time, or never
     receipts: list[Receipt] = []
 
     def deliver(batch):
@@ -24,7 +32,7 @@ def test_items_arrive_once_and_in_order(steps):
 
     for step, choice in steps:
         if step == "add":
-            added.append(Item("put", "orders", b"%d" % len(added)))
+            added.append(BatchItem("put", "orders", b"%d" % len(added)))
             outbox.add(added[-1])
         elif step == "send":
             batches += outbox.batches()
@@ -45,7 +53,7 @@ def test_items_arrive_once_and_in_order(steps):
 
 
 def test_a_batch_is_limited_in_items_and_bytes():
-    outbox = Outbox()
+    outbox = BatchOutbox()
     for value in [1] * (MAX_BATCH_ITEMS + 1) + [bytes(MAX_BATCH_BYTES)] * 2:
-        outbox.add(Item("put", "orders", value))
+        outbox.add(BatchItem("put", "orders", value))
     assert [len(batch.items) for batch in outbox.batches()] == [MAX_BATCH_ITEMS, 2, 1]

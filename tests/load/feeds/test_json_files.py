@@ -11,7 +11,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from swarmproof.load.feeds import json_files
-from swarmproof.load.feeds.rows import Format, Rows
+from swarmproof.load.feeds.rows import FileFormat, Rows
 from swarmproof.load.script.feed_errors import FeedError
 from tests.load.feeds.row_files import rows
 
@@ -68,7 +68,7 @@ def test_an_array_that_is_cut_anywhere_is_incomplete(tmp_path: Path, is_ascii: b
     for length in range(1, len(data)):
         path.write_bytes(data[:length])
         with pytest.raises(FeedError, match=r"incomplete|is not UTF-8"):
-            Rows(path, Format())
+            Rows(path, FileFormat())
 
 
 @pytest.mark.parametrize(
@@ -115,7 +115,7 @@ def test_a_long_array_on_one_line_is_not_held_in_memory(tmp_path: Path) -> None:
     (path := tmp_path / "long.json").write_text(json.dumps([{"text": "x" * 4000}] * 3000))
     tracemalloc.start()
     try:
-        assert len(Rows(path, Format())) == 3000
+        assert len(Rows(path, FileFormat())) == 3000
         assert tracemalloc.get_traced_memory()[1] < 1 << 20
     finally:
         tracemalloc.stop()

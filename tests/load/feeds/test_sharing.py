@@ -7,7 +7,7 @@ import gevent
 import pytest
 
 from swarmproof.load.feeds import sharing
-from swarmproof.load.feeds.rows import Format, Rows
+from swarmproof.load.feeds.rows import FileFormat, Rows
 from swarmproof.load.feeds.sharing import Asker, Supply
 
 
@@ -33,7 +33,7 @@ class Wire:
 def supply_of(folder: Path, count: int) -> Supply:
     path = folder / "a.csv"
     path.write_text("n\n" + "".join(f"{number}\n" for number in range(count)))
-    return Supply("a.csv", Rows(path, Format()), shuffle=False, circle=False)
+    return Supply("a.csv", Rows(path, FileFormat()), shuffle=False, circle=False)
 
 
 def asker_of(supply: Supply, lost: set[int]) -> Asker:

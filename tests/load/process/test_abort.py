@@ -3,7 +3,7 @@
 import gevent
 import pytest
 
-from swarmproof.load.control.abort_thresholds import Watch
+from swarmproof.load.control.abort_thresholds import AbortWatch
 from swarmproof.load.control.ramps import level_at
 from swarmproof.load.control.shared_slices import Slices
 from swarmproof.load.process.abort_checks import AbortChecks
@@ -28,7 +28,7 @@ S = 10**9
     ],
 )
 def test_a_rate_is_aborted_only_at_a_load_that_should_meet_it(rate, left, right, dies_s, aborted_s):
-    stages, watch = parse_stages(rate), Watch({"thresholds": {left: f"{right} abort"}})
+    stages, watch = parse_stages(rate), AbortWatch({"thresholds": {left: f"{right} abort"}})
     recorder, store, missed = LatencyRecorder(), LatencyStore(), []
     for second in range(40):
         now_ns = (100 + second) * S
@@ -51,7 +51,7 @@ def test_the_users_run_while_each_name_is_checked(monkeypatch, slow_ms, is_abort
     store.add(recorder.take())
     monkeypatch.setattr(Slices, "pause_if_due", lambda _: gevent.sleep(0))  # as if each slice were used up at once
     aborts, turns = [], 0
-    checks = AbortChecks(Watch({"thresholds": {"p99{*}": "< 100ms abort"}}), aborts.append)
+    checks = AbortChecks(AbortWatch({"thresholds": {"p99{*}": "< 100ms abort"}}), aborts.append)
     checks.start(store, 110 * S, 100 * S, has_workers=False)
     while any(checks._jobs.values()):
         checks.start(store, 110 * S, 100 * S, has_workers=False)  # no second check begins meanwhile

@@ -17,7 +17,7 @@ import pytest
 from prometheus_client import CollectorRegistry, generate_latest
 from prometheus_client.parser import text_string_to_metric_families
 
-from swarmproof.load.process.measuring.generator_health import Health
+from swarmproof.load.process.measuring.generator_health import GeneratorHealth
 from swarmproof.records.measurements.breakers import BreakerLog
 from swarmproof.records.measurements.histogram import Histogram
 from swarmproof.records.measurements.latency import LatencyStore
@@ -270,7 +270,12 @@ def test_circuit_breakers_of_all_processes_are_added_up_and_followed(tmp_path: P
     run = RunDirectory.create(tmp_path, "x")
     environment = SimpleNamespace(runner=None)
     of: Any = SimpleNamespace(
-        environment=environment, run=run, store=LatencyStore(), health=Health(), offered=Offered(), lost_workers=set()
+        environment=environment,
+        run=run,
+        store=LatencyStore(),
+        health=GeneratorHealth(),
+        offered=Offered(),
+        lost_workers=set(),
     )
     registry = CollectorRegistry()
     registry.register(RunCollector(of))

@@ -9,7 +9,7 @@ import pytest
 from locust.stats import RequestStats
 
 from swarmproof.judge import judge
-from swarmproof.load.process.measuring.generator_health import Health
+from swarmproof.load.process.measuring.generator_health import GeneratorHealth
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.offered import Offered
 from swarmproof.records.measurements.request_names import OTHER_NAMES
@@ -95,7 +95,7 @@ def test_labels_of_metrics_have_no_control_characters_and_no_duplicates(result: 
         stats.log_error(method, "/", "\x07")
     environment = SimpleNamespace(runner=SimpleNamespace(errors=stats.errors, user_count=0))
     run: Any = SimpleNamespace(environment=environment, run=result.run, store=LatencyStore.load(result.run))
-    run.health, run.offered, run.lost_workers = Health(), Offered(), set()
+    run.health, run.offered, run.lost_workers = GeneratorHealth(), Offered(), set()
     samples = [sample for family in RunCollector(run).collect() for sample in family.samples]
     assert all(value.isprintable() for sample in samples for value in sample.labels.values())
     assert [sample.value for sample in samples if sample.labels.get("error") == "\\x07"] == [2]

@@ -7,7 +7,7 @@ from typing import Any
 import numpy as np
 import pytest
 
-from swarmproof.load.process.measuring.generator_health import Health
+from swarmproof.load.process.measuring.generator_health import GeneratorHealth
 from swarmproof.load.process.measuring.progress import MAX_OPERATIONS, progress_line, recent_rate
 from swarmproof.records.measurements.latency import LatencyRecorder, LatencyStore
 from swarmproof.records.measurements.offered import Offered
@@ -30,7 +30,7 @@ def line_after(seconds: float, begin_ns: int, hung_s: float, monkeypatch: pytest
 
 def line_of(store: LatencyStore, begin_ns: int) -> dict[str, Any]:
     runner = SimpleNamespace(state="running", user_count=3, errors={})
-    parts = progress_line(runner, store, begin_ns, health=Health(), offered=Offered(), lost_workers=0)
+    parts = progress_line(runner, store, begin_ns, health=GeneratorHealth(), offered=Offered(), lost_workers=0)
     while True:
         try:
             next(parts)

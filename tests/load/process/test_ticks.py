@@ -12,7 +12,7 @@ from locust.env import Environment
 
 from swarmproof.load.control import time_slices
 from swarmproof.load.control.time_slices import in_turns
-from swarmproof.load.process.measuring.user_records import Loading
+from swarmproof.load.process.measuring.user_records import UserRecords
 from swarmproof.load.process.processes.base import AFTER_THE_SECOND_S, RunExtension
 from swarmproof.load.process.processes.master import Commander
 from swarmproof.load.process.processes.run_records import RunRecords
@@ -65,7 +65,7 @@ def test_replies_are_read_between_the_parts_of_a_tick(monkeypatch: pytest.Monkey
     environment = Environment()
     environment.create_local_runner()
     records = RunRecords(environment)
-    records.loading = Loading(environment, lambda _: part("records"))
+    records.loading = UserRecords(environment, lambda _: part("records"))
     monkeypatch.setattr(records, "_progress", SimpleNamespace(write=lambda line: None))
     anything = SimpleNamespace(
         _records=records,

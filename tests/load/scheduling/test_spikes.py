@@ -3,8 +3,8 @@
 import pytest
 
 from swarmproof.faults.schedule import FaultMistake, parse_fault
-from swarmproof.load.scheduling.spikes import Delivery, delivered_share
-from swarmproof.load.scheduling.timing.arrivals import Arrivals, Schedule, Share
+from swarmproof.load.scheduling.spikes import SpikeDelivery, delivered_share
+from swarmproof.load.scheduling.timing.arrivals import Arrivals, ArrivalSchedule, ArrivalShare
 from swarmproof.records.rates import parse_stages
 
 S = 10**9
@@ -13,11 +13,11 @@ S = 10**9
 @pytest.mark.parametrize("kind", ["constant", "poisson"])
 @pytest.mark.parametrize(("rate", "total"), [("500", 7000), ("0..1000 in 10s", 7000), ("0..500 in 2s", 6500)])
 def test_workers_that_hear_of_a_spike_at_different_times_share_its_arrivals(kind, rate, total):
-    planned = Schedule(parse_stages(rate), kind)
+    planned = ArrivalSchedule(parse_stages(rate), kind)
     spiked, taken = planned.with_spikes([(4 * S, 6 * S, 3)]), []
     for worker, heard_ns in enumerate((S, 3 * S)):
         arrivals = Arrivals(planned, 100 * S)
-        arrivals.share(Share(0, worker, 2))
+        arrivals.share(ArrivalShare(0, worker, 2))
         taken += arrivals.take(heard_ns, total)
         arrivals.reschedule(spiked)
         taken += arrivals.take(10 * S - 1, total)
@@ -28,11 +28,11 @@ def test_workers_that_hear_of_a_spike_at_different_times_share_its_arrivals(kind
 @pytest.mark.parametrize(
     ("due", "reports", "share"),
     [
-        ({"": 100}, [Delivery(0, 0, {"": 50})] * 2, 1),
-        ({"A": 1000, "B": 10}, [Delivery(0, 0, {"A": 500, "B": 2})] * 2, 0.5),
-        ({}, [Delivery(10, 10, {})], 0.5),
-        ({}, [Delivery(10, 2, {})] * 2, 0.2),
-        ({"": 0}, [Delivery(0, 0, {})] * 2, 0),
+        ({"": 100}, [SpikeDelivery(0, 0, {"": 50})] * 2, 1),
+        ({"A": 1000, "B": 10}, [SpikeDelivery(0, 0, {"A": 500, "B": 2})] * 2, 0.5),
+        ({}, [SpikeDelivery(10, 10, {})], 0.5),
+        ({}, [SpikeDelivery(10, 2, {})] * 2, 0.2),
+        ({"": 0}, [SpikeDelivery(0, 0, {})] * 2, 0),
     ],
 )
 def test_the_worst_part_decides_what_was_delivered(due, reports, share):

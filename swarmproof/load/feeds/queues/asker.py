@@ -11,7 +11,7 @@ from enum import Enum, auto
 from itertools import count
 from typing import Any, Final
 
-from swarmproof.load.feeds.queues.messages import CLOSE, TAKEN, UNUSED, WANT, Answer, Question
+from swarmproof.load.feeds.queues.messages import CLOSE, TAKEN, UNUSED, WANT, QueueAnswer, QueueQuestion
 
 #: Shared by all tests, so that a late answer matches no question of the next one.
 _NUMBERS: Final = count(1)
@@ -26,7 +26,7 @@ class NoRow(Enum):
 
 
 @dataclass(slots=True, eq=False)
-class Place:
+class PlaceInLine:
     """One call's place in the line."""
 
     wake: Callable[[], None]
@@ -39,13 +39,13 @@ class QueueAsker:
     """After each call, send what `items` yields."""
 
     def __init__(self) -> None:
-        self._line: OrderedDict[Place, None] = OrderedDict()
-        self._overdue: set[Place] = set()
+        self._line: OrderedDict[PlaceInLine, None] = OrderedDict()
+        self._overdue: set[PlaceInLine] = set()
         self._unused: list[bytes] = []
         self._taken = self._reported_in_use = 0
         #: The users that may not have finished with their latest row.
         self.holders: set[Any] = set()
-        self._question: Question | None = None  # the open one, as last sent
+        self._question: QueueQuestion | None = None  # the open one, as last sent
         self._last_asked = self._last_answered = 0
         self._must_repeat = self._must_close = False
         self.is_closed = False
@@ -55,16 +55,16 @@ class QueueAsker:
         """The number of the question that has no answer yet, or 0."""
         return self._question.number if self._question else 0
 
-    def join(self, place: Place) -> None:
+    def join(self, place: PlaceInLine) -> None:
         place.after = self._last_asked
         self._line[place] = None
 
-    def expire(self, place: Place) -> None:
+    def expire(self, place: PlaceInLine) -> None:
         """End this wait as soon as the master confirms that there is no row."""
         if place in self._line:
             self._overdue.add(place)
 
-    def release(self, place: Place, result: bytes | NoRow) -> None:
+    def release(self, place: PlaceInLine, result: bytes | NoRow) -> None:
         """End a wait, unless it has ended."""
         if place in self._line:
             del self._line[place]
@@ -72,7 +72,7 @@ class QueueAsker:
             place.result = result
             place.wake()
 
-    def leave(self, place: Place, *, takes_row: bool) -> None:
+    def leave(self, place: PlaceInLine, *, takes_row: bool) -> None:
         """Call it once for each place, when its caller returns or is stopped."""
         self.release(place, NoRow.STOPPED)
         if isinstance(place.result, bytes):
@@ -81,7 +81,7 @@ class QueueAsker:
             else:
                 self._hand_out(place.result)
 
-    def on_answer(self, answer: Answer) -> None:
+    def on_answer(self, answer: QueueAnswer) -> None:
         if self.is_closed or answer.number != self.open_question:
             return
         self._question, self._last_answered, self._must_repeat = None, answer.number, False
@@ -117,12 +117,12 @@ class QueueAsker:
         else:
             self._unused.append(row)
 
-    def _next_question(self) -> Question | None:
+    def _next_question(self) -> QueueQuestion | None:
         if self.is_closed or not (self._line or self._question):
             return None
         if self._question is None:
             self._last_asked = next(_NUMBERS)
-        question = Question(self._last_asked, len(self._line), is_urgent=bool(self._overdue) or not self._line)
+        question = QueueQuestion(self._last_asked, len(self._line), is_urgent=bool(self._overdue) or not self._line)
         if question == self._question and not self._must_repeat:
             return None
         self._question, is_repeated, self._must_repeat = question, self._must_repeat, False

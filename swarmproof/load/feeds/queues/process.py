@@ -17,15 +17,15 @@ from locust.exception import RPCError
 from locust.runners import STATE_CLEANUP, MasterRunner, WorkerRunner
 
 from swarmproof.load.control.queue_state import QUEUES, QueueCounts
-from swarmproof.load.feeds.batches import Item
+from swarmproof.load.feeds.batches import BatchItem
 from swarmproof.load.feeds.courier import COURIER
 from swarmproof.load.feeds.queues import messages
 from swarmproof.load.feeds.queues.asker import NoRow
 from swarmproof.load.feeds.queues.ending import SETTLE_S, Idle
 from swarmproof.load.feeds.queues.master import MasterQueues
-from swarmproof.load.feeds.queues.messages import LOCAL, PUT, Answer
+from swarmproof.load.feeds.queues.messages import LOCAL, PUT, QueueAnswer
 from swarmproof.load.feeds.queues.rows import full_error, is_full
-from swarmproof.load.feeds.queues.waits import Waits
+from swarmproof.load.feeds.queues.waits import QueueWaits
 from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.runtime.internal_errors import attempt
@@ -62,7 +62,7 @@ class ProcessQueues:
         self._has_queues = Event()
         self._phase = _Phase.BEFORE_TESTS
         self._environment: Environment
-        self._waits: Waits
+        self._waits: QueueWaits
         #: None in a worker.
         self._master: MasterQueues | None = None
         self._taken_after: Counter[str] = Counter()
@@ -156,7 +156,7 @@ class ProcessQueues:
         environment = self._environment
         is_worker = isinstance(environment.runner, WorkerRunner)
         self._master = None if is_worker else MasterQueues(environment, self.names, self._on_notice)
-        self._waits = Waits(environment, self._exchange, is_worker=is_worker)
+        self._waits = QueueWaits(environment, self._exchange, is_worker=is_worker)
         self._taken_after, self._full_until_s, self._poll = Counter(), {}, 0
 
     def _on_test_start(self, **_: Any) -> None:
@@ -236,7 +236,7 @@ class ProcessQueues:
     def _send_items(self) -> None:
         for queue, asker in self._waits.askers.items():
             for kind, value in asker.items():
-                COURIER.outbox.add(Item(kind, queue, value))
+                COURIER.outbox.add(BatchItem(kind, queue, value))
 
     def _on_item(self, kind: str, worker: str, queue: str, value: Any) -> None:
         if self._master:
@@ -249,7 +249,7 @@ class ProcessQueues:
 
     def _on_notice(self, kind: str, queue: str, value: Any) -> None:
         if kind == messages.ANSWER:
-            self._waits.askers[queue].on_answer(Answer(*value))
+            self._waits.askers[queue].on_answer(QueueAnswer(*value))
             if self._master is None:
                 COURIER.flush_soon()
         elif kind == messages.FULL:

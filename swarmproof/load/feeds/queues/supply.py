@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 from swarmproof.load.feeds.batches import MAX_BATCH_BYTES, MAX_BATCH_ITEMS
-from swarmproof.load.feeds.queues.messages import CLOSE, PUT, TAKEN, UNUSED, WANT, Answer, Question
+from swarmproof.load.feeds.queues.messages import CLOSE, PUT, TAKEN, UNUSED, WANT, QueueAnswer, QueueQuestion
 from swarmproof.load.feeds.queues.rows import is_full
 
 
@@ -16,8 +16,8 @@ class QueueSupply:
         self.put = self._taken = 0
         self._rows: deque[bytes] = deque()
         self._size_bytes = 0
-        self._questions: dict[str, Question] = {}  # by worker, the oldest first
-        self._answered: dict[str, Answer] = {}
+        self._questions: dict[str, QueueQuestion] = {}  # by worker, the oldest first
+        self._answered: dict[str, QueueAnswer] = {}
         self._to_repeat: set[str] = set()
         self._delivered: Counter[str] = Counter()
         self._in_use: Counter[str] = Counter()
@@ -49,7 +49,7 @@ class QueueSupply:
             self._rows.append(value)
             self._size_bytes += len(value)
         elif kind == WANT:
-            self._note_question(worker, Question(*value))
+            self._note_question(worker, QueueQuestion(*value))
         elif kind == TAKEN:
             taken, self._in_use[worker] = value
             self._taken += taken
@@ -62,7 +62,7 @@ class QueueSupply:
             if (answer := self._answered.pop(worker, None)) and answer.number > value:
                 self._take_back(worker, answer.rows)
 
-    def answers(self, is_reachable: Callable[[str], bool]) -> Iterator[tuple[str, Answer]]:
+    def answers(self, is_reachable: Callable[[str], bool]) -> Iterator[tuple[str, QueueAnswer]]:
         """Yield the answers that are due, with their workers. One that is not reachable has to ask again."""
         while self._to_repeat:
             worker = self._to_repeat.pop()
@@ -74,13 +74,13 @@ class QueueSupply:
                 if is_reachable(worker):
                     yield worker, self._answer(worker, question)
 
-    def _note_question(self, worker: str, question: Question) -> None:
+    def _note_question(self, worker: str, question: QueueQuestion) -> None:
         if worker not in self._answered or self._answered[worker].number < question.number:
             self._questions[worker] = question
         elif question.is_repeated:
             self._to_repeat.add(worker)
 
-    def _answer(self, worker: str, question: Question) -> Answer:
+    def _answer(self, worker: str, question: QueueQuestion) -> QueueAnswer:
         rows: list[bytes] = []
         size_bytes = 0
         while self._rows and len(rows) < min(question.wanted, MAX_BATCH_ITEMS) and size_bytes < MAX_BATCH_BYTES:
@@ -88,7 +88,7 @@ class QueueSupply:
             size_bytes += len(rows[-1])
         self._size_bytes -= size_bytes
         self._delivered[worker] += len(rows)
-        answer = self._answered[worker] = Answer(question.number, rows, is_empty=not self._rows)
+        answer = self._answered[worker] = QueueAnswer(question.number, rows, is_empty=not self._rows)
         return answer
 
     def _take_back(self, worker: str, rows: list[bytes]) -> None:

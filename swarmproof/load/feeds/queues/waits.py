@@ -11,7 +11,7 @@ from gevent.event import Event
 from locust.env import Environment
 
 from swarmproof.load.feeds.queues import activity
-from swarmproof.load.feeds.queues.asker import NoRow, Place, QueueAsker
+from swarmproof.load.feeds.queues.asker import NoRow, PlaceInLine, QueueAsker
 from swarmproof.load.feeds.queues.ending import Idle
 from swarmproof.load.feeds.sharing import ASK_AGAIN_S
 from swarmproof.load.tracking.greenlet_state import greenlet_state
@@ -22,12 +22,12 @@ _DISMISSED_WAITS_S: Final = 1.0
 
 class _Wait(NamedTuple):
     queue: str
-    place: Place
+    place: PlaceInLine
     began_s: float
     has_timeout: bool
 
 
-class Waits:
+class QueueWaits:
     """Serves one test. `exchange` makes the process send the items of the `askers`."""
 
     def __init__(self, environment: Environment, exchange: Callable[[], None], *, is_worker: bool) -> None:
@@ -46,7 +46,7 @@ class Waits:
 
     def take(self, queue: str, timeout_s: float | None) -> bytes | NoRow:
         asker, woken, greenlet = self.askers[queue], Event(), getcurrent()
-        place, has_returned = Place(woken.set), False
+        place, has_returned = PlaceInLine(woken.set), False
         self._waits[greenlet] = _Wait(queue, place, monotonic(), timeout_s is not None)
         asker.holders.discard(greenlet)
         asker.join(place)
@@ -67,7 +67,7 @@ class Waits:
         assert place.result is not None
         return place.result
 
-    def _wait(self, asker: QueueAsker, place: Place, woken: Event, timeout_s: float | None) -> None:
+    def _wait(self, asker: QueueAsker, place: PlaceInLine, woken: Event, timeout_s: float | None) -> None:
         if woken.wait(timeout_s):
             return
         asker.expire(place)

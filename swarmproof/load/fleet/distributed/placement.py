@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 
 
 @dataclass(slots=True)
-class Share:
+class WorkerShare:
     """One worker's users, by class."""
 
     slots: Counter[str] = field(default_factory=Counter)
@@ -28,15 +28,15 @@ class Share:
         return self.slots - self.ended
 
 
-class Placement:
+class UserPlacement:
     """The users of one test. `fixed` names the classes with a `fixed_count`, whose users are the last to move."""
 
     def __init__(self, fixed: Collection[str] = ()) -> None:
         self._fixed = fixed
         #: The number of users that the test asks for, by class. Only `step` changes it.
         self.asked: Counter[str] = Counter()
-        self.shares: dict[str, Share] = {}
-        self._absent: dict[str, Share] = {}
+        self.shares: dict[str, WorkerShare] = {}
+        self._absent: dict[str, WorkerShare] = {}
         self._unreachable: set[str] = set()
         #: Until then, the users are exactly where the dispatcher wants them.
         self._has_changed = False
@@ -47,7 +47,7 @@ class Placement:
         for share in (*self.shares.values(), *self._absent.values()):
             share.ended, share.inherited = Counter(), Counter()
         if not self._has_changed:
-            self.shares = {worker: Share(Counter(users)) for worker, users in dealt.items()}
+            self.shares = {worker: WorkerShare(Counter(users)) for worker, users in dealt.items()}
         elif is_binding:
             self.adopt(dealt)
         else:
@@ -70,7 +70,7 @@ class Placement:
         for worker in self.shares.keys() - reachable - unreachable:
             self._absent[worker] = self.shares.pop(worker)
         for worker in sorted(reachable - self.shares.keys()):
-            self.shares[worker] = self._absent.pop(worker, Share())
+            self.shares[worker] = self._absent.pop(worker, WorkerShare())
         self._restore_numbers()
         return True
 
@@ -106,13 +106,13 @@ class Placement:
                 self._move_one(shares[donor], shares[worker])
                 heapq.heapreplace(donors, (users + 1, donor))
 
-    def _move_one(self, donor: Share, receiver: Share) -> None:
+    def _move_one(self, donor: WorkerShare, receiver: WorkerShare) -> None:
         lead = donor.running - receiver.running
         if name := max(lead, key=lambda name: (lead[name], name not in self._fixed), default=None):
             donor.slots[name] -= 1
             receiver.slots[name] += 1
 
-    def _reachable(self) -> dict[str, Share]:
+    def _reachable(self) -> dict[str, WorkerShare]:
         return {worker: share for worker, share in self.shares.items() if worker not in self._unreachable}
 
     def _restore_numbers(self) -> None:
@@ -137,7 +137,7 @@ def _added(counts: Iterable[Mapping[str, int]]) -> Counter[str]:
     return total
 
 
-def _add_slots(shares: list[Share], name: str, count: int) -> None:
+def _add_slots(shares: list[WorkerShare], name: str, count: int) -> None:
     idlest = sorted((share.running.total(), share.running[name], index) for index, share in enumerate(shares))
     for _ in range(count):
         users, of_class, index = idlest[0]
@@ -145,7 +145,7 @@ def _add_slots(shares: list[Share], name: str, count: int) -> None:
         heapq.heapreplace(idlest, (users + 1, of_class + 1, index))
 
 
-def _remove_slots(shares: list[Share], name: str, count: int) -> None:
+def _remove_slots(shares: list[WorkerShare], name: str, count: int) -> None:
     def rank(index: int) -> tuple[bool, int, int, int]:
         running = shares[index].running
         return not running[name], -running.total(), -running[name], index

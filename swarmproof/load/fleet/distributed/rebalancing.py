@@ -14,7 +14,7 @@ from typing import Any
 
 from locust.runners import STATE_MISSING, STATE_RUNNING, MasterRunner
 
-from swarmproof.load.fleet.distributed.placement import Placement
+from swarmproof.load.fleet.distributed.placement import UserPlacement
 from swarmproof.load.fleet.distributed.worker_slots import SlotReport
 from swarmproof.load.locust_adapter.membership.dispatch import Assignment, Dispatch
 from swarmproof.load.locust_adapter.membership.heartbeats import exits_in_s, is_connected
@@ -40,7 +40,7 @@ class Rebalancer:
 
     def __init__(self, runner: MasterRunner) -> None:
         self._runner, self._dispatch = runner, Dispatch(runner, self._on_step)
-        self._placement = Placement({user.__name__ for user in runner.user_classes if user.fixed_count})
+        self._placement = UserPlacement({user.__name__ for user in runner.user_classes if user.fixed_count})
         self._jobs: dict[str, _Job] = {}
         self._job_number = self._ramp_step = 0
         self._missed_job: set[str] = set()

@@ -54,7 +54,7 @@ class _Answer(TypedDict):
 def collect_sent_secrets() -> None:
     """Call it once, before the locustfile can send a request."""
     folder, relays = os.environ.pop(FOLDER_VARIABLE, ""), os.environ.pop(RELAY_VARIABLE, "")
-    outbox = Outbox(is_local=bool(folder))
+    outbox = DigestOutbox(is_local=bool(folder))
     if folder:
         _start(DigestFile(folder).write)
         os.register_at_fork(after_in_child=SENT.stop)  # a script's child must not write into the same file
@@ -66,7 +66,7 @@ def collect_sent_secrets() -> None:
         if isinstance(runner, WorkerRunner):
             outbox.listen(runner)
         elif isinstance(runner, MasterRunner) and relays:
-            Relay(runner, DigestFile(folder).write).listen()
+            DigestRelay(runner, DigestFile(folder).write).listen()
         if SENT.is_on and runner:
             gevent.spawn(_search_forever, runner)
 
@@ -103,7 +103,7 @@ def _search_forever(runner: Runner) -> None:
         idle_s -= _search_for(idle_s, gevent.idle)
 
 
-class Outbox:
+class DigestOutbox:
     """A worker's side. That of a local worker stays empty, because it has a file."""
 
     def __init__(self, *, is_local: bool) -> None:
@@ -175,7 +175,7 @@ class _Worker:
     can_answer: bool = False
 
 
-class Relay:
+class DigestRelay:
     """The master's side. It publishes for all workers together."""
 
     def __init__(self, runner: MasterRunner, publish: Publish) -> None:

@@ -10,7 +10,13 @@ from swarmproof.core.fleet_key import key_environment
 from swarmproof.load.control.environment_state import COMMANDER
 from swarmproof.load.fleet.joining import messages
 from swarmproof.load.fleet.joining.address import worker_command
-from swarmproof.load.fleet.joining.messages import Decision, Failure, Introduction, OfferRequest, version_mismatch
+from swarmproof.load.fleet.joining.messages import (
+    AdmissionDecision,
+    Introduction,
+    OfferRequest,
+    WorkerFailure,
+    version_mismatch,
+)
 from swarmproof.load.fleet.joining.notices import MAX_PEER_CHARS, NOTICES
 from swarmproof.load.fleet.joining.offers import Offers
 from swarmproof.load.fleet.joining.scripts import ScriptMismatch, compare_scripts, describe_script
@@ -115,11 +121,11 @@ class Admission:
                 NOTICES.show(f"a worker on {request['host']} was refused: {offer['refusal']}")
             self._send(worker, messages.OFFER, offer)
 
-    def _show_failure(self, failure: Failure) -> None:
+    def _show_failure(self, failure: WorkerFailure) -> None:
         if failure["master"] == self._offers.master_id:
             NOTICES.show(f"a worker on {failure['host']} has failed: {failure['problem']}; see its output")
 
-    def _decide(self, worker: str, introduction: Introduction) -> Decision:
+    def _decide(self, worker: str, introduction: Introduction) -> AdmissionDecision:
         if other_version := version_mismatch("swarmproof", introduction["version"]):
             if self._needs_records(self._environment):
                 return self._refuse(worker, other_version)
@@ -145,17 +151,17 @@ class Admission:
         self._refuse(worker, reason)
         refuse_worker(master_of(self._environment), worker, f"the master refused this worker: {reason}")
 
-    def _admit(self, worker: str, *warnings: str) -> Decision:
+    def _admit(self, worker: str, *warnings: str) -> AdmissionDecision:
         self._admitted.add(worker)
-        decision = Decision(refusal="", warnings=[warning for warning in warnings if warning])
+        decision = AdmissionDecision(refusal="", warnings=[warning for warning in warnings if warning])
         for warning in decision["warnings"]:
             NOTICES.show(f"a worker on {_host_of(worker)} joins, but {warning}")
         return decision
 
-    def _refuse(self, worker: str, reason: str) -> Decision:
+    def _refuse(self, worker: str, reason: str) -> AdmissionDecision:
         self._refused.add(worker)
         NOTICES.show(f"a worker on {_host_of(worker)} was refused: {reason}")
-        return Decision(refusal=reason, warnings=[])
+        return AdmissionDecision(refusal=reason, warnings=[])
 
     @property
     def _run(self) -> RunDirectory | None:

@@ -13,7 +13,7 @@ from swarmproof.load.fleet.joining import messages
 from swarmproof.load.fleet.joining.address import MasterAddress
 from swarmproof.load.fleet.joining.archive import MAX_BYTES
 from swarmproof.load.fleet.joining.curve import worker_socket
-from swarmproof.load.fleet.joining.messages import Failure, Offer, OfferRequest, PieceRequest, version_of
+from swarmproof.load.fleet.joining.messages import Offer, OfferRequest, PieceRequest, WorkerFailure, version_of
 from swarmproof.targets.runtime.errors import TargetError
 
 #: A master that has ended its run stays silent, so this is also the longest delay before the next run is noticed.
@@ -58,7 +58,7 @@ class MasterConnection:
         return bytes(archive)
 
     def report_failure(self, master: str, problem: str) -> None:
-        self._send_last(messages.FAILURE, Failure(master=master, host=socket.gethostname(), problem=problem))
+        self._send_last(messages.FAILURE, WorkerFailure(master=master, host=socket.gethostname(), problem=problem))
 
     def _send_last(self, kind: str, data: object) -> None:
         self._dealer.linger = _NOTICE_WITHIN_MS

@@ -16,7 +16,7 @@ from swarmproof.load.fleet.joining.messages import (
     DECISION,
     INTRODUCTION,
     MASTER_VARIABLE,
-    Decision,
+    AdmissionDecision,
     Introduction,
     version_of,
 )
@@ -73,7 +73,7 @@ class _Introducer:
             logger.warning("the master runs plain Locust or a swarmproof before %s", version_of("swarmproof"))
 
     def _on_decision(self, msg: Any, **_: Any) -> None:
-        decision: Decision = msg.data
+        decision: AdmissionDecision = msg.data
         if decision["refusal"]:
             exit_with_error(f"the master refused this worker: {decision['refusal']}")
         self._is_admitted = True

@@ -1,7 +1,7 @@
 """The messages with which a worker joins. This module must not import Locust.
 
 Different versions must be able to name their mismatch. So the names of the messages, the field `version`, and
-`Decision` must not change.
+`AdmissionDecision` must not change.
 """
 
 from functools import cache
@@ -43,7 +43,7 @@ class OfferRequest(TypedDict):
     wants_files: bool
 
 
-class Files(TypedDict):
+class BundleListing(TypedDict):
     """The size of a `Bundle`'s archive, and its paths."""
 
     size_bytes: int
@@ -57,7 +57,7 @@ class Offer(TypedDict):
     master: str
     refusal: str
     env: dict[str, str]
-    files: NotRequired[Files]
+    files: NotRequired[BundleListing]
 
 
 class PieceRequest(TypedDict):
@@ -65,7 +65,7 @@ class PieceRequest(TypedDict):
     offset: int
 
 
-class Failure(TypedDict):
+class WorkerFailure(TypedDict):
     """`swarmproof worker` could not start Locust, or that has ended with an error."""
 
     master: str
@@ -73,7 +73,7 @@ class Failure(TypedDict):
     problem: str
 
 
-class Script(TypedDict):
+class ScriptDigests(TypedDict):
     #: The name and digest of each locustfile, and the digests of the user's other modules by name.
     locustfiles: list[list[str]]
     modules: dict[str, str]
@@ -86,10 +86,10 @@ class Introduction(TypedDict):
     locust: str
     #: The value of MASTER_VARIABLE, or "".
     master: str
-    script: Script
+    script: ScriptDigests
 
 
-class Decision(TypedDict):
+class AdmissionDecision(TypedDict):
     refusal: str
     warnings: list[str]
 

@@ -19,7 +19,7 @@ from swarmproof.load.fleet.joining.files import Bundle, bundle_of_locustfiles, m
 from swarmproof.load.fleet.joining.messages import (
     PIECE_BYTES,
     SUPPLIES_VARIABLE,
-    Files,
+    BundleListing,
     Offer,
     OfferRequest,
     PieceRequest,
@@ -63,7 +63,7 @@ class Offers:
             if isinstance(bundle := self._bundle, TargetError):
                 offer["refusal"] = f"the master cannot send its files: {bundle}"
             else:
-                offer["files"] = Files(
+                offer["files"] = BundleListing(
                     size_bytes=len(bundle.archive),
                     cwd=bundle.cwd,
                     locustfiles=list(bundle.locustfiles),

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from swarmproof.core.listing import name_some
-from swarmproof.load.fleet.joining.messages import Script
+from swarmproof.load.fleet.joining.messages import ScriptDigests
 from swarmproof.load.startup.used_files import MAIN_SCENARIO, SCENARIOS_PACKAGE, is_installed, user_modules
 
 if TYPE_CHECKING:
@@ -46,10 +46,10 @@ def edited_main_users(folder: Path) -> Path | None:
     return file if is_of_clone and not is_copy_of_scenario(file) else None
 
 
-def describe_script(environment: Environment, start_folder: Path) -> Script:
+def describe_script(environment: Environment, start_folder: Path) -> ScriptDigests:
     files = locustfiles_of(environment, start_folder)
     known = {file.stem for file in files}
-    return Script(
+    return ScriptDigests(
         locustfiles=[[file.name, digest_of(file)] for file in files],
         modules={name: digest_of(file) for name, file in user_modules().items() if name not in known},
         is_built_in=all(is_installed(file) or is_copy_of_scenario(file) for file in files),
@@ -57,7 +57,7 @@ def describe_script(environment: Environment, start_folder: Path) -> Script:
     )
 
 
-def compare_scripts(master: Script, worker: Script) -> ScriptMismatch | None:
+def compare_scripts(master: ScriptDigests, worker: ScriptDigests) -> ScriptMismatch | None:
     only_master, only_worker = _unmatched(master, worker), _unmatched(worker, master)
     found = []
     if changed := only_master & only_worker:
@@ -72,6 +72,6 @@ def compare_scripts(master: Script, worker: Script) -> ScriptMismatch | None:
     return ScriptMismatch(", and ".join(found), bool(changed)) if found else None
 
 
-def _unmatched(script: Script, other: Script) -> set[str]:
+def _unmatched(script: ScriptDigests, other: ScriptDigests) -> set[str]:
     digests = {digest for _, digest in other["locustfiles"]}
     return {name for name, digest in script["locustfiles"] if digest and digest not in digests}

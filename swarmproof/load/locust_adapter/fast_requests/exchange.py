@@ -85,7 +85,7 @@ def _wake_for_batch(sock: Any, missing_bytes: int) -> int:
     return missing_bytes if is_near_end else missing_bytes // 2
 
 
-class Exchange:
+class SocketExchange:
     """It keeps all that happened on the socket, so that the libraries can continue from any point."""
 
     #: The record for ledgers, if anybody wants it.

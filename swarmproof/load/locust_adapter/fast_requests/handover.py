@@ -16,11 +16,11 @@ from urllib3 import HTTPConnectionPool
 from urllib3.connection import _ResponseOptions
 
 from swarmproof.load.locust_adapter.attempts.http_libraries import continue_attempt
-from swarmproof.load.locust_adapter.fast_requests.exchange import Exchange
+from swarmproof.load.locust_adapter.fast_requests.exchange import SocketExchange
 from swarmproof.load.locust_adapter.patches import without_wrapper
 
 
-def finish_in_libraries(exchange: Exchange, session: Any, adapter: Any, settings: dict[str, Any]) -> Any:
+def finish_in_libraries(exchange: SocketExchange, session: Any, adapter: Any, settings: dict[str, Any]) -> Any:
     """Return or raise what `session.send(exchange.request, **settings)` would have."""
     pool = _copy(
         exchange.pool,
@@ -56,7 +56,7 @@ def _copy(original: Any, **replaced: Any) -> Any:
     return copy
 
 
-def _validate(exchange: Exchange) -> None:
+def _validate(exchange: SocketExchange) -> None:
     """This is where urllib3 expects an error of connecting."""
     if not exchange.is_begun:
         if exchange.error is not None:
@@ -64,7 +64,7 @@ def _validate(exchange: Exchange) -> None:
         exchange.pool._validate_conn(exchange.connection)
 
 
-def _resume(exchange: Exchange) -> Any:
+def _resume(exchange: SocketExchange) -> Any:
     """Return the connection, prepared for one call of `request`. urllib3 discards it unless `getresponse` follows."""
     connection = exchange.connection
 
@@ -91,7 +91,7 @@ def _resume(exchange: Exchange) -> Any:
 class _Replay(io.RawIOBase):
     """The reads of an exchange, then its error or the rest of the socket's stream."""
 
-    def __init__(self, exchange: Exchange, rest: Any) -> None:
+    def __init__(self, exchange: SocketExchange, rest: Any) -> None:
         self._reads = deque(memoryview(data) for data in exchange.received)
         self._error, self._rest = exchange.error, rest
         exchange.received, exchange.body = [], None  # the response keeps the exchange alive

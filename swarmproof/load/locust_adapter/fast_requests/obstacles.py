@@ -12,7 +12,7 @@ import urllib3
 from locust.clients import HttpSession
 from locust.event import EventHook
 
-from swarmproof.load.locust_adapter.runtime.optimizations import PYTHON, Obstacle, Optimization
+from swarmproof.load.locust_adapter.runtime.optimizations import PYTHON, Optimization, OptimizationObstacle
 
 SESSION_METHODS: Final = ("prepare_request", "merge_environment_settings", "send", "get_redirect_target")
 ADAPTER_METHODS: Final = (
@@ -50,7 +50,7 @@ class SkippedFunctions:
         self._names = [name for names in _SKIPPED.values() for name in names]
         self._accepted: list[Any] = [None]
 
-    def find_wrapper(self) -> Obstacle | None:
+    def find_wrapper(self) -> OptimizationObstacle | None:
         """It is cheap enough for every request. Identity is compared, because wrapt's proxies equal what they wrap."""
         if all(map(is_, map(getattr, self._owners, self._names), self._accepted)):
             return None
@@ -58,7 +58,9 @@ class SkippedFunctions:
         for owner, name, function in zip(self._owners, self._names, functions, strict=True):
             if not (module := _module_of(function)).startswith(_LIBRARIES):
                 definer = next(base for base in getattr(owner, "__mro__", [owner]) if name in vars(base))
-                return Obstacle(f"{definer.__name__}.{name}", f"is wrapped by {module}" if module else "is wrapped")
+                return OptimizationObstacle(
+                    f"{definer.__name__}.{name}", f"is wrapped by {module}" if module else "is wrapped"
+                )
         self._accepted = functions
         return None
 
@@ -87,10 +89,10 @@ def _prepares_as_requests() -> bool:
 FAST_REQUESTS: Final = Optimization("fast requests", (PYTHON, "locust", "requests", "urllib3"), _prepares_as_requests)
 
 
-def find_obstacle() -> Obstacle | None:
+def find_obstacle() -> OptimizationObstacle | None:
     """Return why this process cannot use the fast path now, as far as that is known without importing the path."""
     if obstacle := FAST_REQUESTS.find_obstacle(with_self_test=False):
         return obstacle
     if http.client.HTTPConnection not in getattr(urllib3.connection.HTTPConnection, "__mro__", ()):
-        return Obstacle("urllib3", "has been replaced")  # urllib3-future installs itself under that name
+        return OptimizationObstacle("urllib3", "has been replaced")  # urllib3-future installs itself under that name
     return SkippedFunctions().find_wrapper()

@@ -14,7 +14,7 @@ from requests.utils import get_encoding_from_headers
 from urllib3 import HTTPHeaderDict, HTTPResponse
 from urllib3.response import _get_decoder
 
-from swarmproof.load.locust_adapter.fast_requests.exchange import Exchange
+from swarmproof.load.locust_adapter.fast_requests.exchange import SocketExchange
 from swarmproof.load.locust_adapter.patches import add_lazy_attribute
 from swarmproof.protocols.http_parsing.heads import REDIRECTS, Fields, Head
 
@@ -37,7 +37,7 @@ def add_lazy_attributes() -> None:
     add_lazy_attribute(Response, "raw", _exhausted_raw)
 
 
-def build_response(exchange: Exchange, adapter: Any) -> Any:
+def build_response(exchange: SocketExchange, adapter: Any) -> Any:
     """Return None if the reply is incomplete, a redirect, or needs the libraries' interpretation."""
     head, body = exchange.head, exchange.body
     if head is None or body is None or head.status in REDIRECTS:

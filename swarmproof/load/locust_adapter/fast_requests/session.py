@@ -10,7 +10,7 @@ from requests.adapters import HTTPAdapter
 from urllib3 import PoolManager, Retry
 
 from swarmproof.load.locust_adapter.fast_requests import cookies, responses
-from swarmproof.load.locust_adapter.fast_requests.exchange import Exchange, encode, timeouts_of
+from swarmproof.load.locust_adapter.fast_requests.exchange import SocketExchange, encode, timeouts_of
 from swarmproof.load.locust_adapter.fast_requests.handover import finish_in_libraries
 from swarmproof.load.locust_adapter.fast_requests.obstacles import (
     ADAPTER_METHODS,
@@ -20,7 +20,7 @@ from swarmproof.load.locust_adapter.fast_requests.obstacles import (
 from swarmproof.load.locust_adapter.fast_requests.pools import find_pool, take_connection, take_unopened
 from swarmproof.load.locust_adapter.fast_requests.preparing import prepare
 from swarmproof.load.locust_adapter.patches import Function, wrap
-from swarmproof.load.locust_adapter.runtime.optimizations import Obstacle
+from swarmproof.load.locust_adapter.runtime.optimizations import OptimizationObstacle
 
 _KEYWORDS: Final = frozenset(
     {"params", "data", "json", "files", "headers", "cookies", "auth"}
@@ -30,12 +30,12 @@ _NO_HOOKS: Final[dict[str, list[Any]]] = {"response": []}
 _urllib3_log: Final = logging.getLogger("urllib3.connectionpool")
 
 
-class FastPath:
+class RequestsFastPath:
     """Create one in a process."""
 
     def __init__(self) -> None:
         #: None while the path is off.
-        self.report: Callable[[Obstacle], None] | None = None
+        self.report: Callable[[OptimizationObstacle], None] | None = None
         self._skipped = SkippedFunctions()
         cookies.add_lazy_attributes()
         responses.add_lazy_attributes()
@@ -61,31 +61,33 @@ class FastPath:
         return request
 
 
-def _obstacle_in_session(session: Any) -> Obstacle | None:
+def _obstacle_in_session(session: Any) -> OptimizationObstacle | None:
     attributes, kind = vars(session), type(session)
     for name in SESSION_METHODS:
         if name in attributes or (kind is not HttpSession and getattr(kind, name) is not getattr(HttpSession, name)):
-            return Obstacle(f"client.{name}", "is replaced")
+            return OptimizationObstacle(f"client.{name}", "is replaced")
     for name in ("trust_env", "proxies", "stream"):
         if getattr(session, name):
-            return Obstacle(f"client.{name}", "is set")
+            return OptimizationObstacle(f"client.{name}", "is set")
     if session.hooks != _NO_HOOKS:
-        return Obstacle("client.hooks", "is set")
-    return Obstacle("urllib3", "logs each request") if _urllib3_log.isEnabledFor(logging.DEBUG) else None
+        return OptimizationObstacle("client.hooks", "is set")
+    return OptimizationObstacle("urllib3", "logs each request") if _urllib3_log.isEnabledFor(logging.DEBUG) else None
 
 
-def _obstacle_in_adapter(adapter: Any) -> Obstacle | None:
+def _obstacle_in_adapter(adapter: Any) -> OptimizationObstacle | None:
     if type(adapter) not in (LocustHttpAdapter, HTTPAdapter) or not vars(adapter).keys().isdisjoint(ADAPTER_METHODS):
-        return Obstacle(type(adapter).__name__, "is a custom adapter")
+        return OptimizationObstacle(type(adapter).__name__, "is a custom adapter")
     retries = adapter.max_retries
     if type(retries) is not Retry or retries.total != 0 or retries.status_forcelist:
-        return Obstacle("max_retries", "is set")
+        return OptimizationObstacle("max_retries", "is set")
     if type(adapter.poolmanager) is not PoolManager:
-        return Obstacle(type(adapter.poolmanager).__name__, "is a custom pool manager")
+        return OptimizationObstacle(type(adapter.poolmanager).__name__, "is a custom pool manager")
     return None
 
 
-def _request(session: Any, method: str, url: str, named: dict[str, Any], report: Callable[[Obstacle], None]) -> Any:
+def _request(
+    session: Any, method: str, url: str, named: dict[str, Any], report: Callable[[OptimizationObstacle], None]
+) -> Any:
     request, origin, target = prepare(session, method, url, named)
     verify, cert, timeout = named.get("verify"), named.get("cert"), named.get("timeout")
     settings = {
@@ -107,7 +109,7 @@ def _request(session: Any, method: str, url: str, named: dict[str, Any], report:
         and (pool := find_pool(adapter, request, origin, settings["verify"], settings["cert"]))
         and (connection := take_connection(pool) or take_unopened(pool, adapter, request, settings))
     ):
-        exchange = Exchange(request, target, pool, connection)
+        exchange = SocketExchange(request, target, pool, connection)
         exchange.run(*message, *timeouts)
         if (response := responses.build_response(exchange, adapter)) is None:
             return finish_in_libraries(exchange, session, adapter, settings)

@@ -5,15 +5,15 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from swarmproof.load.locust_adapter.fast_requests.obstacles import FAST_REQUESTS, find_obstacle
-from swarmproof.load.locust_adapter.runtime.optimizations import Obstacle
+from swarmproof.load.locust_adapter.runtime.optimizations import OptimizationObstacle
 
 if TYPE_CHECKING:
-    from swarmproof.load.locust_adapter.fast_requests.session import FastPath
+    from swarmproof.load.locust_adapter.fast_requests.session import RequestsFastPath
 
-_path: FastPath | None = None
+_path: RequestsFastPath | None = None
 
 
-def turn_on(report: Callable[[Obstacle], None]) -> None:
+def turn_on(report: Callable[[OptimizationObstacle], None]) -> None:
     """Use the fast path from now on. `report` is called once for each obstacle, now or when a request meets it."""
     global _path
     turn_off()
@@ -22,7 +22,7 @@ def turn_on(report: Callable[[Obstacle], None]) -> None:
         return
     from swarmproof.load.locust_adapter.fast_requests import session
 
-    _path = _path or session.FastPath()
+    _path = _path or session.RequestsFastPath()
     _path.report = functools.cache(report)
 
 

@@ -27,7 +27,7 @@ TESTED: Final = {
 }
 
 
-class Obstacle(NamedTuple):
+class OptimizationObstacle(NamedTuple):
     """A library, function or setting, and the rest of the sentence that says why it prevents an optimization."""
 
     subject: str
@@ -35,13 +35,13 @@ class Obstacle(NamedTuple):
 
 
 class Unsupported(Exception):
-    """A self-test raises it with the fields of an `Obstacle`."""
+    """A self-test raises it with the fields of an `OptimizationObstacle`."""
 
 
 #: Gets the name of an optimization, and a sentence that says why it is not used.
 NoteListener = Callable[[str, str], None]
 
-_SWITCHED_OFF: Final = Obstacle(SWITCH, "is set")
+_SWITCHED_OFF: Final = OptimizationObstacle(SWITCH, "is set")
 _notes: Final[dict[str, str]] = {}
 _listener: NoteListener | None = None
 _is_off_in_master = False
@@ -92,7 +92,7 @@ class Optimization:
             if _listener:
                 _listener(self._name, text)
 
-    def find_obstacle(self, *, with_self_test: bool = True) -> Obstacle | None:
+    def find_obstacle(self, *, with_self_test: bool = True) -> OptimizationObstacle | None:
         """Return why it cannot be used, without a note."""
         if are_switched_off():
             return _SWITCHED_OFF
@@ -102,20 +102,20 @@ class Optimization:
         return self._failure if with_self_test else None
 
     @functools.cached_property
-    def _failure(self) -> Obstacle | None:
+    def _failure(self) -> OptimizationObstacle | None:
         try:
-            return None if self._self_test() else Obstacle("its self-test", "failed")
+            return None if self._self_test() else OptimizationObstacle("its self-test", "failed")
         except Unsupported as reason:
-            return Obstacle(*reason.args)
+            return OptimizationObstacle(*reason.args)
         except Exception as error:
-            return Obstacle("its self-test", f"raised {type(error).__name__}: {error}")
+            return OptimizationObstacle("its self-test", f"raised {type(error).__name__}: {error}")
 
 
 @functools.cache  # each new connection asks
-def _untested(library: str, version: str, tested: tuple[int, int]) -> Obstacle | None:
+def _untested(library: str, version: str, tested: tuple[int, int]) -> OptimizationObstacle | None:
     if tuple(map(int, re.findall(r"\d+", version)[:2])) == tested:
         return None
-    return Obstacle(library, "{} is not the tested version, {}.{}".format(version, *tested))
+    return OptimizationObstacle(library, "{} is not the tested version, {}.{}".format(version, *tested))
 
 
 def _version_of(library: str) -> str:

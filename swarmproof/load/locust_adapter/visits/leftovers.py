@@ -33,7 +33,7 @@ _ONE_REFERENCE: Final = 2
 _last_visitor: Final[list[weakref.ref[Any]]] = []
 
 
-class Leftovers:
+class VisitorLeftovers:
     """Those of the visit that the current greenlet is about to begin."""
 
     def __init__(self) -> None:

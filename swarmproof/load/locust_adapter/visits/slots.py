@@ -28,7 +28,7 @@ from swarmproof.load.locust_adapter import patches
 from swarmproof.load.locust_adapter.stop_requests import report_stop_test
 from swarmproof.load.locust_adapter.task_starts import current_gate, has_fresh_sessions
 from swarmproof.load.locust_adapter.users import RUNNING, STOPPING, WAITING, unwrap_on_stop, wrap_on_stop
-from swarmproof.load.locust_adapter.visits.leftovers import Leftovers
+from swarmproof.load.locust_adapter.visits.leftovers import VisitorLeftovers
 from swarmproof.load.locust_adapter.visits.whole_runs import begin_run, end_visit
 from swarmproof.load.tracking.exception_state import exception_state
 from swarmproof.load.tracking.greenlet_state import VisitSlot, greenlet_state
@@ -56,7 +56,7 @@ class _Visit(GreenletSchedule):
 
     def __init__(self) -> None:
         super().__init__(has_load=True)
-        self.leftovers = Leftovers()
+        self.leftovers = VisitorLeftovers()
         self.is_in_task = True
         self.is_complete = self.is_stopping = False
         #: The exception that stopped the visitor was the end of a feed, which all later visitors would meet too.
@@ -71,9 +71,9 @@ class _Visit(GreenletSchedule):
         raise VisitOver
 
     def wait_for_checks(self) -> None:
-        if Slot.observer is not None:
+        if VisitorSlot.observer is not None:
             was_complete, self.is_complete = self.is_complete, False
-            self.leftovers.wait_for(Slot.observer.is_awaited)
+            self.leftovers.wait_for(VisitorSlot.observer.is_awaited)
             self.is_complete = was_complete
 
     def note_end(self, is_cut_off: bool = False) -> None:
@@ -87,7 +87,7 @@ class _Visitors(Group):  # type: ignore[misc]
     """The `group` of a slot's visitors."""
 
 
-class Slot:
+class VisitorSlot:
     """Runs one visit after another."""
 
     observer: VisitObserver | None = None
@@ -240,7 +240,7 @@ class Slot:
 def new_user(user_class: Any, environment: Environment) -> Any:
     """Return a user that is ready for `start`. With fresh sessions it is the placeholder of a slot."""
     if has_fresh_sessions(user_class.__name__):
-        return Slot(user_class, environment).placeholder
+        return VisitorSlot(user_class, environment).placeholder
     return user_class(environment)
 
 

@@ -124,7 +124,7 @@ class HealthProbe:
         return time.process_time() - self._idle_cpu_ns() / NS_PER_S
 
     def take(self) -> dict[str, Any]:
-        """Return and reset the measurements since the last call, as plain data for `Health.add`.
+        """Return and reset the measurements since the last call, as plain data for `GeneratorHealth.add`.
 
         `lag` and `unread` are packed histograms, in microseconds, of event loop lag and of how long replies waited in
         the kernel. `cpu_share` is the share of one core used over `period_s`. `lagged` lists monotonic seconds.
@@ -191,7 +191,7 @@ class ProcessHealth:
         self._cpu_s = self._wall_s = self._throttled_s = 0.0
 
     def add(self, taken: dict[str, Any]) -> dict[str, Any]:
-        """Add a result of `HealthProbe.take`, and return plain data for `Health.add_report`."""
+        """Add a result of `HealthProbe.take`, and return plain data for `GeneratorHealth.add_report`."""
         if not taken:
             return {}
         if taken.get("begins_period"):
@@ -222,7 +222,7 @@ class ProcessHealth:
         return {"figures": tuple(figures)} | {key: taken.get(key) for key in ("lagged", "clock", "blocking_call")}
 
 
-class Health:
+class GeneratorHealth:
     """The combined measurements of all processes that generate a run's load."""
 
     def __init__(self) -> None:

@@ -69,7 +69,7 @@ class _Folder:
             yield
 
 
-class Shortage(NamedTuple):
+class MemoryShortage(NamedTuple):
     """After `at_s` of load, the check will need `needed_bytes`. The history of `fits_s` can be checked."""
 
     needed_bytes: float
@@ -119,7 +119,7 @@ class MemoryForecast:
         while self._needs[1][0] < elapsed_s / 2:
             self._needs.popleft()
 
-    def shortage(self, length_s: float | None, free_bytes: int) -> Shortage | None:
+    def shortage(self, length_s: float | None, free_bytes: int) -> MemoryShortage | None:
         """Call it after `measure`. A test without a planned length is assumed to be half over."""
         (then_s, then_bytes), (now_s, now_bytes) = self._needs[0], self._needs[-1]
         if now_bytes <= then_bytes:
@@ -128,7 +128,7 @@ class MemoryForecast:
         if (needed_bytes := now_bytes + bytes_per_s * (end_s - now_s)) <= free_bytes:
             return None
         fits_s = max(0.0, now_s + (free_bytes - now_bytes) / bytes_per_s)
-        return Shortage(needed_bytes, free_bytes, end_s, fits_s, self._busiest_key_bytes > now_bytes / 2)
+        return MemoryShortage(needed_bytes, free_bytes, end_s, fits_s, self._busiest_key_bytes > now_bytes / 2)
 
 
 class MemoryWatch:
@@ -146,7 +146,7 @@ class MemoryWatch:
 
     def _watch(self, forecast: MemoryForecast) -> None:
         environment = self._environment
-        shortage: Shortage | None = None
+        shortage: MemoryShortage | None = None
         extension, options = COMMANDER.require(environment), options_of(environment)
         while not extension.timer.has_started:
             gevent.sleep(LOOK_EVERY_S / 10)

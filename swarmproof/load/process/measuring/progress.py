@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from locust.runners import MasterRunner, Runner
 
-from swarmproof.load.process.measuring.generator_health import Health
+from swarmproof.load.process.measuring.generator_health import GeneratorHealth
 from swarmproof.records.measurements.evidence import DROPPED_ARRIVALS, USERS_PAST_ON_START, USERS_STARTED
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.offered import Offered
@@ -22,7 +22,7 @@ _FIELDS: Final = ("count", "failed", "unknown", "rate", "p50_us", "p99_us")
 
 
 def progress_line(
-    runner: Runner, store: LatencyStore, start_ns: int, *, health: Health, offered: Offered, lost_workers: int
+    runner: Runner, store: LatencyStore, start_ns: int, *, health: GeneratorHealth, offered: Offered, lost_workers: int
 ) -> Generator[None, None, dict[str, Any]]:
     """Build one progress line, in parts (see `time_slices`); the line is the generator's return value.
 

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 Sink = Callable[[Delta], None]
 
 
-class Loading:
+class UserRecords:
     """Records the users of one process, one test after another.
 
     For each test, call `start`, then `tick` once a second, `stopping`, a last `tick`, and `stop`.

@@ -10,7 +10,7 @@ from swarmproof.load.control.planned_times import stages_s
 from swarmproof.load.locust_adapter.environment.parts import options_of
 from swarmproof.load.options.own import own_option
 from swarmproof.load.options.run_settings import RunSettings
-from swarmproof.load.process.measuring.generator_health import Health
+from swarmproof.load.process.measuring.generator_health import GeneratorHealth
 from swarmproof.load.process.measuring.load_options import load_options
 from swarmproof.load.process.output.redacted_output import newest_parser
 from swarmproof.load.script.user_errors import user_errors
@@ -50,7 +50,7 @@ def describe_load(environment: Environment, role: str, start_ns: int, clock: lis
     ).to_json()
 
 
-def kernel_times(options: Any, health: Health) -> dict[str, Any]:
+def kernel_times(options: Any, health: GeneratorHealth) -> dict[str, Any]:
     """With `--receive-times kernel`, return the entry that says whether the kernel timestamped the replies."""
     is_required = own_option(options, "receive_times", "") == "kernel"
     return LoadInfo(kernel_times=health.knows_unread if is_required else None).to_json()

@@ -29,7 +29,7 @@ from swarmproof.load.locust_adapter.runners import send_report
 from swarmproof.load.locust_adapter.runtime.internal_errors import attempt, guarded
 from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.load.process.measuring.measured_period import set_listeners_apart
-from swarmproof.load.process.measuring.user_records import Loading
+from swarmproof.load.process.measuring.user_records import UserRecords
 from swarmproof.load.process.processes.stop_from_task import StopFromTask
 from swarmproof.load.process.verdicts.claims import needs_records
 from swarmproof.load.script.background_errors import background_errors
@@ -67,7 +67,7 @@ class RunExtension:
     #: False in `swarmproof try`, which prefers a quick start to exact times.
     measures_latency = True
 
-    def __init__(self, environment: Environment, loading: Loading | None) -> None:
+    def __init__(self, environment: Environment, loading: UserRecords | None) -> None:
         self.environment = environment
         self.loading = loading
         #: Identifies this process in the names of its record files.

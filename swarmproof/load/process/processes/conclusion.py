@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 logger = logging.getLogger("swarmproof.fleet")
 
 
-class Conclusion:
+class RunConclusion:
     """Concludes one test after the other. Under a supervisor, it only does the final reads."""
 
     def __init__(self, environment: Environment) -> None:

@@ -31,10 +31,10 @@ from swarmproof.load.locust_adapter.run_time import RunTimer, end_test, handle_s
 from swarmproof.load.locust_adapter.runners import master_of
 from swarmproof.load.options import thresholds
 from swarmproof.load.options.own import is_planned, own_name, own_option
-from swarmproof.load.process.measuring.generator_health import Health
+from swarmproof.load.process.measuring.generator_health import GeneratorHealth
 from swarmproof.load.process.output.metrics_options import are_metrics_wanted
 from swarmproof.load.process.processes.base import RunExtension
-from swarmproof.load.process.processes.conclusion import Conclusion
+from swarmproof.load.process.processes.conclusion import RunConclusion
 from swarmproof.load.process.processes.error_reports import ErrorReports
 from swarmproof.load.process.processes.run_records import RunRecords
 from swarmproof.load.process.processes.setup_phase import SetupPhase
@@ -51,7 +51,7 @@ from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.run_info import RunInfo, read_run_info, update_run_info
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 lazy from swarmproof.core.features import FEATURES
-lazy from swarmproof.load.control.abort_thresholds import Watch
+lazy from swarmproof.load.control.abort_thresholds import AbortWatch
 lazy from swarmproof.load.process.abort_checks import AbortChecks
 
 logger = logging.getLogger("swarmproof.fleet")
@@ -84,7 +84,7 @@ class Commander(RunExtension):
         self._reset = StatisticsReset()
         self._home = RunHome(environment.parsed_options)
         self._aborts: AbortChecks | None = None
-        self._conclusion = Conclusion(environment)
+        self._conclusion = RunConclusion(environment)
         self._errors = ErrorReports(environment, self._end_after_error)
         self._shutdown = Shutdown(environment, self._records, self._conclusion)
         if self.is_master:
@@ -141,7 +141,7 @@ class Commander(RunExtension):
         return self._records.store
 
     @property
-    def health(self) -> Health:
+    def health(self) -> GeneratorHealth:
         return self._records.health
 
     @property
@@ -431,9 +431,9 @@ class Commander(RunExtension):
             self._shutdown.finish(prints_summary=not self.supervised)
 
 
-def _watch_for_aborts(run: RunDirectory) -> Watch | None:
+def _watch_for_aborts(run: RunDirectory) -> AbortWatch | None:
     """Return None if no threshold can abort the test, which then starts without importing their measurement."""
     facts = read_run_info(run).to_json()
     if not any(limit.aborts for limit in thresholds.valid_limits(facts)):
         return None
-    return Watch(facts)
+    return AbortWatch(facts)

@@ -17,11 +17,11 @@ from swarmproof.load.fleet.distributed.worker_files import WORKER_FILES
 from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.options.own import is_planned, own_option
 from swarmproof.load.options.profiles import profile_of
-from swarmproof.load.process.measuring.generator_health import Health
+from swarmproof.load.process.measuring.generator_health import GeneratorHealth
 from swarmproof.load.process.measuring.histograms import Results
 from swarmproof.load.process.measuring.littles_law import LittlesLaw, applies
 from swarmproof.load.process.measuring.progress import progress_line
-from swarmproof.load.process.measuring.user_records import Loading
+from swarmproof.load.process.measuring.user_records import UserRecords
 from swarmproof.load.process.output.load_info import describe_load, evidence_of, kernel_times
 from swarmproof.load.process.output.queue_counts import queue_counts
 from swarmproof.load.process.processes.load_end import LoadEnd
@@ -50,7 +50,7 @@ class RunRecords:
     def __init__(self, environment: Environment) -> None:
         self._environment = environment
         #: Records the users of a local runner; a master has None.
-        self.loading = None if isinstance(environment.runner, MasterRunner) else Loading(environment, self.add)
+        self.loading = None if isinstance(environment.runner, MasterRunner) else UserRecords(environment, self.add)
         self.workers = WorkerReports(runner_of(environment), self.add, self._add_worker_report)
         #: None if the test is not recorded.
         self.run: RunDirectory | None = None
@@ -59,7 +59,7 @@ class RunRecords:
         #: As run.json has it.
         self.profile = LoadProfile()
         self.ending = LoadEnd(environment)
-        self.store, self.health, self.offered = LatencyStore(), Health(), Offered()
+        self.store, self.health, self.offered = LatencyStore(), GeneratorHealth(), Offered()
         #: The exit code that the locustfile chose in any process, and the first one that it chose in a worker.
         self.chosen_exit_code = self.workers_exit_code = 0
         self._little = self.loading.little if self.loading else LittlesLaw()
@@ -74,7 +74,7 @@ class RunRecords:
         self.close_progress()
         self.workers.forget()  # first: it passes on what is not merged yet
         self.run = None
-        self.store, self.health, self.offered = LatencyStore(), Health(), Offered()
+        self.store, self.health, self.offered = LatencyStore(), GeneratorHealth(), Offered()
         self.start_ns = self.end_ns = 0
 
     def prepare(self) -> None:
@@ -88,7 +88,7 @@ class RunRecords:
         environment, clock = self._environment, read_clock()
         profile = self.profile = profile_of(environment)
         common = profile.common or LoadGroup()
-        self.health = Health()
+        self.health = GeneratorHealth()
         self.offered = Offered(own_option(environment.parsed_options, "rate"), counts=common.rate_counts)
         self.start_ns, self.end_ns = time.monotonic_ns(), 0  # until `note_start`
         self.store = LatencyStore(clock, self.start_ns)

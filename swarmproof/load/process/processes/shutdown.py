@@ -13,7 +13,7 @@ from locust.runners import STATE_RUNNING, STATE_SPAWNING
 from swarmproof.core.redaction import redact_data
 from swarmproof.load.fleet.distributed import loopback_targets
 from swarmproof.load.locust_adapter.environment.parts import runner_of
-from swarmproof.load.process.processes.conclusion import Conclusion
+from swarmproof.load.process.processes.conclusion import RunConclusion
 from swarmproof.load.process.processes.run_records import RunRecords
 from swarmproof.load.process.verdicts.verdict import stream_of
 from swarmproof.load.script.background_errors import background_errors
@@ -32,7 +32,7 @@ _WAKE_UP_S = 0.005
 class Shutdown:
     """The steps in the order of Locust's events: `begin` and `conclude` on `quitting`, and `finish` on `quit`."""
 
-    def __init__(self, environment: Environment, records: RunRecords, conclusion: Conclusion) -> None:
+    def __init__(self, environment: Environment, records: RunRecords, conclusion: RunConclusion) -> None:
         self._environment, self._records, self._conclusion = environment, records, conclusion
         self._quitter: Any = None  # the greenlet that shuts Locust down
         self._is_cancelled = False  # whether Ctrl-C has interrupted the shutdown

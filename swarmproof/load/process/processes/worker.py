@@ -26,7 +26,7 @@ from swarmproof.load.locust_adapter.runners import send_report, worker_of
 from swarmproof.load.locust_adapter.users import set_port
 from swarmproof.load.options.own import is_planned, own_option
 from swarmproof.load.process.measuring.generator_health import ProcessHealth
-from swarmproof.load.process.measuring.user_records import Loading
+from swarmproof.load.process.measuring.user_records import UserRecords
 from swarmproof.load.process.processes.base import RunExtension
 from swarmproof.load.process.processes.error_reports import send_to_master
 from swarmproof.load.process.verdicts.claims import needs_records
@@ -39,14 +39,14 @@ from swarmproof.records.measurements.latency import Delta
 logger = logging.getLogger("swarmproof.fleet")
 
 
-class Worker(RunExtension):
+class WorkerExtension(RunExtension):
     """Writes into the run directory on the master's machine, otherwise into a temporary one that it sends."""
 
     on_the_second = False
 
     def __init__(self, environment: Environment) -> None:
-        self.loading: Loading
-        super().__init__(environment, Loading(environment, self._ship))
+        self.loading: UserRecords
+        super().__init__(environment, UserRecords(environment, self._ship))
         self._process = ""
         self._has_ended = self._is_exiting = False
         self._requests_before = 0  # of `test_start` listeners: Locust has counted them before the recording began

@@ -39,7 +39,7 @@ def stream_of(options: Any) -> TextIO:
     return sys.stderr if getattr(options, "json", False) else sys.stdout
 
 
-class Judged(NamedTuple):
+class ChildVerdict(NamedTuple):
     """The exit code of the verdict without the default limit, and the report for the console."""
 
     exit_code: int
@@ -158,7 +158,7 @@ def _start_child(run: RunDirectory) -> subprocess.Popen[bytes]:
     return subprocess.Popen(command, env=os.environ | own_environment(), stdin=subprocess.PIPE, stdout=subprocess.PIPE)
 
 
-def conclude_in_child(run: RunDirectory, prepared: subprocess.Popen[bytes] | None = None) -> Judged:
+def conclude_in_child(run: RunDirectory, prepared: subprocess.Popen[bytes] | None = None) -> ChildVerdict:
     """Run `swarmproof.report.conclusion.conclude` in a new process, or in a prepared one. Errors: OSError."""
     with prepared if prepared and prepared.poll() is None else _start_child(run) as child:
         try:
@@ -168,6 +168,6 @@ def conclude_in_child(run: RunDirectory, prepared: subprocess.Popen[bytes] | Non
             raise
     text = output.decode(errors="replace").replace(os.linesep, "\n")
     if text and child.returncode in BY_SEVERITY:
-        return Judged(child.returncode, text)
+        return ChildVerdict(child.returncode, text)
     logger.error("no verdict: the check of %s ended with status %d", run.path, child.returncode)
-    return Judged(EXIT_HARNESS, text)
+    return ChildVerdict(EXIT_HARNESS, text)

@@ -19,7 +19,7 @@ from typing import Final
 from gevent import get_hub, getcurrent
 
 from swarmproof.load.locust_adapter.environment.state import EnvironmentState
-from swarmproof.load.scheduling.timing.arrivals import Arrivals, Share
+from swarmproof.load.scheduling.timing.arrivals import Arrivals, ArrivalShare
 from swarmproof.load.scheduling.timing.due_timer import DueTimer
 from swarmproof.load.scheduling.timing.row_shortage import RowShortage
 from swarmproof.load.tracking.own_lateness import MIN_LATE_NS, own_lateness
@@ -64,7 +64,7 @@ class ArrivalQueue:
         """Set the schedule's zero (monotonic)."""
         self._arrivals.start(origin_ns)
 
-    def share(self, share: Share) -> None:
+    def share(self, share: ArrivalShare) -> None:
         """Take another share from a moment on."""
         self._arrivals.share(share)
         self._arm()

@@ -1,7 +1,7 @@
 """Open load: when each request of a run is due, however slow the server is. The core: no clock, no gevent, no Locust.
 
-    stages (swarmproof.records.rates) -> Schedule: arrivals on an absolute timeline, the same in every process
-                              Arrivals: those that are this process's share, in order, each handed out once
+    stages (swarmproof.records.rates) -> ArrivalSchedule: arrivals on an absolute timeline, the same in every process
+                                         Arrivals: those that are this process's share, in order, each handed out once
 
 The timeline is cut into *slots* of equally many expected arrivals; a slot is made from its number and the seed alone,
 so any process can start anywhere (a worker that joins after an hour does not replay the hour). A process takes the
@@ -41,7 +41,7 @@ Floats = NDArray[np.float64]
 Ints = NDArray[np.int64]
 
 
-class Timeline:
+class ArrivalCurve:
     """How many arrivals are expected up to a time, and at which time so many are. Seconds from the start."""
 
     def __init__(self, stages: Sequence[Stage]) -> None:
@@ -85,7 +85,7 @@ class Timeline:
         return float(self._before[row] + self._first[row] * since + self._slope[row] * since * since / 2)
 
 
-class Schedule:
+class ArrivalSchedule:
     """All arrivals of a run, by slot: offsets from the start in ns, ascending. The same for equal arguments."""
 
     def __init__(self, stages: Sequence[Stage], kind: str = CONSTANT, seed: int = 0) -> None:
@@ -94,16 +94,16 @@ class Schedule:
         if kind != CONSTANT:
             import_module("numpy.random")  # `np.random` would import it during the load
         self._stages = tuple(stages)
-        self._timeline = Timeline(stages)
+        self._timeline = ArrivalCurve(stages)
         self._kind = kind
         self._seed = seed
 
-    def with_spikes(self, spikes: Sequence[tuple[int, int, int]]) -> Schedule:
+    def with_spikes(self, spikes: Sequence[tuple[int, int, int]]) -> ArrivalSchedule:
         """Multiply the rate, each time from an offset to another by a factor. Earlier arrivals do not change."""
         stages = self._stages
         for begin_ns, end_ns, factor in spikes:
             stages = multiplied(stages, begin_ns / NS_PER_S, end_ns / NS_PER_S, factor)
-        return Schedule(stages, self._kind, self._seed)
+        return ArrivalSchedule(stages, self._kind, self._seed)
 
     def due_before(self, offset_ns: int) -> int:
         """How many arrivals the schedule has before this time."""
@@ -149,7 +149,7 @@ class Schedule:
 
 
 @dataclass(frozen=True)
-class Share:
+class ArrivalShare:
     """From `from_ns` (offset) on, this process has the position or positions `index` in each `count` arrivals."""
 
     from_ns: int
@@ -173,7 +173,7 @@ class Share:
 class Arrivals:
     """One process's share of a schedule. All times are absolute, `origin_ns` is the schedule's zero."""
 
-    def __init__(self, schedule: Schedule, max_lateness_ns: int) -> None:
+    def __init__(self, schedule: ArrivalSchedule, max_lateness_ns: int) -> None:
         self.issued = 0
         self.dropped = 0
         #: The dropped arrivals that have not been reported yet, by the second in which they were due.
@@ -182,7 +182,7 @@ class Arrivals:
         self._schedule = schedule
         self.max_lateness_ns = max_lateness_ns
         self._origin_ns = 0
-        self._shares: list[Share] = []
+        self._shares: list[ArrivalShare] = []
         self._slot = 0
         self._slot_end_ns = 0
         self._handled = 0, -1  # the slot and number of the last arrival that was dealt with, as of the last `_enter`
@@ -196,7 +196,7 @@ class Arrivals:
         """Set the schedule's zero. Nothing is due before there is a share."""
         self._origin_ns = origin_ns
 
-    def share(self, share: Share) -> None:
+    def share(self, share: ArrivalShare) -> None:
         """A new sharing. It should begin in the future: arrivals handed out already stay handed out."""
         if self._is_closed:
             return
@@ -206,7 +206,7 @@ class Arrivals:
         # In search of its next arrival, it may have passed some that are now its own.
         self._enter(self._slot if has_earlier else self._schedule.slot_at(share.from_ns))
 
-    def reschedule(self, schedule: Schedule) -> None:
+    def reschedule(self, schedule: ArrivalSchedule) -> None:
         """Go on with a schedule that differs only in the future. No arrival is handed out twice."""
         self._schedule = schedule
         if self._shares and not self._is_closed:

@@ -22,7 +22,7 @@ from swarmproof.load.locust_adapter.task_starts import (
 )
 from swarmproof.load.locust_adapter.users import wait_interruptibly
 from swarmproof.load.scheduling.timing.arrival_queue import ARRIVAL_QUEUE, ArrivalQueue
-from swarmproof.load.scheduling.timing.arrivals import Schedule
+from swarmproof.load.scheduling.timing.arrivals import ArrivalSchedule
 from swarmproof.load.scheduling.timing.own_work import MIN_WORK_NS
 from swarmproof.load.scheduling.timing.pace import Pace
 from swarmproof.load.scheduling.timing.row_shortage import ExtraWork
@@ -202,9 +202,9 @@ def check_options(parsed_options: Any) -> None:
         options.value(parsed_options, name)
 
 
-def schedule_for(group: LoadGroup, parsed_options: Any) -> Schedule | None:
+def schedule_for(group: LoadGroup, parsed_options: Any) -> ArrivalSchedule | None:
     """Return the arrivals of a group, if it has a rate. Random arrivals differ between groups."""
     if not group.rate_stages:
         return None
     seed = options.value(parsed_options, "arrivals_seed") + zlib.crc32(group.name.encode())
-    return Schedule(group.rate_stages, options.value(parsed_options, "arrivals"), seed)
+    return ArrivalSchedule(group.rate_stages, options.value(parsed_options, "arrivals"), seed)

@@ -6,7 +6,7 @@ import random
 import pytest
 
 from swarmproof.judge.checks.performance import thresholds
-from swarmproof.load.control.abort_thresholds import Watch
+from swarmproof.load.control.abort_thresholds import AbortWatch
 from swarmproof.records.breakdown.table import breakdown_of
 from swarmproof.records.loads.profile import LoadGroup, stored
 from swarmproof.records.measurements.latency import FAILED, OK
@@ -68,7 +68,7 @@ def test_a_shared_second_decides_for_neither_stage(users):
         for limit in (f"max{{stage:{stage}}} < 100ms", f"fail_ratio{{stage:{stage}, *}} < 1%"):
             assert judged(limit, requests, groups)[0] is None
         case = staged_case(f"max{{stage:{stage}}} over 1s < 100ms abort", requests, groups)
-        watch = Watch(case.facts)
+        watch = AbortWatch(case.facts)
         watch.load = case.info.load
         assert not any(watch.missed(case.latency, ZERO + at_s * S, ZERO, has_workers=False) for at_s in range(1, 12))
 

@@ -11,7 +11,7 @@ from swarmproof.judge.checks.performance.selectable import PlannedLoad, Selectab
 from swarmproof.judge.limit_language.limits import read_limit, split_limit
 from swarmproof.judge.limit_language.query_names import query_named
 from swarmproof.judge.limit_language.selector_syntax import Selector, parse_selector
-from swarmproof.load.control.abort_thresholds import Watch
+from swarmproof.load.control.abort_thresholds import AbortWatch
 from swarmproof.records.breakdown.table import breakdown_of
 from swarmproof.records.loads.profile import LoadGroup, stored
 from swarmproof.records.measurements.latency import FAILED, OK
@@ -199,7 +199,7 @@ def test_the_stages_of_a_class_count_from_its_start():
 )
 def test_a_limit_aborts_only_for_its_stage(limit, aborted_at_s):
     case = staged_case(limit, RISING)
-    watch = Watch(case.facts)
+    watch = AbortWatch(case.facts)
     watch.load = RunInfo.from_json(case.facts).load
     missed = (at_s for at_s in range(1, 12) if watch.missed(case.latency, ZERO + at_s * S, ZERO, has_workers=False))
     assert next(missed, None) == aborted_at_s

@@ -4,7 +4,7 @@ from contextlib import closing
 
 import pytest
 
-from swarmproof.load.control.abort_thresholds import Watch
+from swarmproof.load.control.abort_thresholds import AbortWatch
 from swarmproof.load.tracking.own_lateness import OwnLateness
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.measurements.evidence import Evidence
@@ -75,7 +75,7 @@ def test_lateness_explains_no_wait_that_is_longer_than_itself():
 def test_lateness_aborts_no_run(took_s, aborts):
     world = Late(took_s=took_s)
     store = world.case("p50<2ms abort").latency
-    assert bool(Watch(world.facts).missed(store, world.ns(8), world.ns(0), has_workers=False)) == aborts
+    assert bool(AbortWatch(world.facts).missed(store, world.ns(8), world.ns(0), has_workers=False)) == aborts
 
 
 @pytest.mark.parametrize(

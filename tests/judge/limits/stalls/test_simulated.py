@@ -13,7 +13,7 @@ from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.limit_language.statistics import statistic_named
 from swarmproof.judge.outages.charts import beside_stalls, stall_bands
 from swarmproof.judge.stall_discount import possible_timeouts
-from swarmproof.load.control.abort_thresholds import Watch
+from swarmproof.load.control.abort_thresholds import AbortWatch
 from swarmproof.records.measurements.evidence import ERROR_REPLIES
 from swarmproof.records.measurements.generator_stalls import Stall
 from swarmproof.records.measurements.latency import FAILED, LatencyLog
@@ -58,7 +58,7 @@ def test_the_backlog_of_a_stall_is_not_held_against_the_server():
         world.recorder.record("GET /", world.ns(due_s), world.ns(world.awake_s(due_s)), world.ns(free_s))
     case = world.case("p95<100ms", "p50<100ms", "rate over 2s<55")
     assert (held(case), result_of(checked(case))) == ([None, True, None], CLEAN)
-    watch = Watch({"thresholds": {"p95 over 1s": "< 100ms abort"}})
+    watch = AbortWatch({"thresholds": {"p95 over 1s": "< 100ms abort"}})
     assert not any(watch.missed(case.latency, world.ns(at_s), world.ns(0), has_workers=False) for at_s in range(9, 20))
     assert figure_without_stalls(case.latency, statistic_named("p95"), None, 0.7) == pytest.approx(0.016, abs=0.002)
 
@@ -150,7 +150,7 @@ def test_the_band_of_an_outage_covers_no_time_that_only_a_stall_shows(pause, ban
 def test_a_stall_aborts_no_run(took_s, aborts):
     world = Stalling(0, (10, 11)).busy(took_s)
     store = world.case("max<500ms abort").latency
-    assert bool(Watch(world.facts).missed(store, world.ns(13), world.ns(0), has_workers=False)) == aborts
+    assert bool(AbortWatch(world.facts).missed(store, world.ns(13), world.ns(0), has_workers=False)) == aborts
 
 
 @pytest.mark.parametrize(

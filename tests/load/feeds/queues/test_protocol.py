@@ -3,8 +3,8 @@
 from hypothesis import given, seed, settings
 from hypothesis import strategies as st
 
-from swarmproof.load.feeds.batches import Inbox, Item, Outbox
-from swarmproof.load.feeds.queues.asker import NoRow, Place, QueueAsker
+from swarmproof.load.feeds.batches import BatchInbox, BatchItem, BatchOutbox
+from swarmproof.load.feeds.queues.asker import NoRow, PlaceInLine, QueueAsker
 from swarmproof.load.feeds.queues.messages import PUT
 from swarmproof.load.feeds.queues.supply import QueueSupply
 
@@ -14,16 +14,16 @@ class Worker:
 
     def __init__(self, name: str, fleet: Fleet) -> None:
         self.name, self.fleet = name, fleet
-        self.asker, self.outbox, self.inbox = QueueAsker(), Outbox(), Inbox()
-        self.places: list[Place] = []
+        self.asker, self.outbox, self.inbox = QueueAsker(), BatchOutbox(), BatchInbox()
+        self.places: list[PlaceInLine] = []
         self.batches, self.receipts, self.answers = [], [], []
 
     def put(self, _: int = 0) -> None:
         self.fleet.put.append(b"%d" % len(self.fleet.put))
-        self.outbox.add(Item(PUT, "orders", self.fleet.put[-1]))
+        self.outbox.add(BatchItem(PUT, "orders", self.fleet.put[-1]))
 
-    def wait(self, _: int = 0) -> Place:
-        self.places.append(Place(lambda: None))
+    def wait(self, _: int = 0) -> PlaceInLine:
+        self.places.append(PlaceInLine(lambda: None))
         self.asker.join(self.places[-1])
         return self.places[-1]
 
@@ -52,7 +52,7 @@ class Worker:
 
     def send(self, _: int = 0) -> None:
         for kind, value in self.asker.items():
-            self.outbox.add(Item(kind, "orders", value))
+            self.outbox.add(BatchItem(kind, "orders", value))
         self.batches += self.outbox.batches()
 
     def deliver_batch(self, choice: int) -> None:

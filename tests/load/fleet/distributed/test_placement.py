@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from locust.dispatch import UsersDispatcher
 from locust.runners import WorkerNode
 
-from swarmproof.load.fleet.distributed.placement import Placement
+from swarmproof.load.fleet.distributed.placement import UserPlacement
 from swarmproof.load.locust_adapter.membership.dispatch import Dispatch
 
 CLASSES = [
@@ -28,7 +28,7 @@ def added(counts):
 class Fleet:
     def __init__(self, size):
         nodes = [WorkerNode(f"w{number}") for number in range(size)]
-        self.placement, self.alone = Placement({"Admin", "Seeder"}), UsersDispatcher([WorkerNode("alone")], CLASSES)
+        self.placement, self.alone = UserPlacement({"Admin", "Seeder"}), UsersDispatcher([WorkerNode("alone")], CLASSES)
         self.locust = UsersDispatcher(nodes, CLASSES)
         self.dispatch = Dispatch(SimpleNamespace(_users_dispatcher=self.locust), self.placement.step)
         self.running = {node.id: Counter() for node in nodes}
@@ -125,7 +125,7 @@ def test_each_class_keeps_its_number_and_no_user_moves_needlessly(size, stages):
 
 
 def test_several_newcomers_get_even_parts_and_a_fixed_user_stays():
-    placement = Placement({"Admin"})
+    placement = UserPlacement({"Admin"})
     placement.step({"a": {"Admin": 1, "Buyer": 3, "Reader": 7}})
     placement.set_workers(set("abcd"), set())
     placement.level(set("bcd"))
@@ -138,7 +138,7 @@ def test_a_custom_dispatcher_chooses_the_workers_but_restarts_no_finished_user()
         def _sort_workers(self):
             self._worker_nodes = [max(self._worker_nodes, key=lambda node: node.id)]
 
-    placement, nodes = Placement(), [WorkerNode("a"), WorkerNode("b")]
+    placement, nodes = UserPlacement(), [WorkerNode("a"), WorkerNode("b")]
     dispatch = Dispatch(SimpleNamespace(_users_dispatcher=AllOnTheLast(nodes[:1], CLASSES[2:])), placement.step)
     dispatch.new_dispatch(5, 5)
     list(dispatch)

@@ -6,7 +6,7 @@ import gevent
 import numpy as np
 import pytest
 
-from swarmproof.load.process.measuring.generator_health import PROBE_EVERY_S, Health, HealthProbe
+from swarmproof.load.process.measuring.generator_health import PROBE_EVERY_S, GeneratorHealth, HealthProbe
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.measurements.histogram import Histogram
 from tests.load.process.measuring.samples import taken
@@ -21,7 +21,7 @@ def test_a_blocked_event_loop_is_seen_for_as_long_as_it_was_blocked() -> None:
     while time.monotonic() < end:  # the loop's own clock stood still too: one long sleep would be cut short
         gevent.sleep(0.001)
     probe.stop()
-    health = Health()
+    health = GeneratorHealth()
     health.add("p", probe.take())
     assert health.lag_max_s() >= PROBE_EVERY_S * 8
     # The turns that were missed count too: one long freeze must not look like one late turn.
@@ -40,12 +40,12 @@ def test_seconds_in_which_it_lagged_are_marked_and_others_are_not() -> None:
     gevent.sleep(PROBE_EVERY_S * 3)
     probe.stop()
     taken = probe.take()
-    health = Health()
+    health = GeneratorHealth()
     health.add("p", taken)
     assert {begin_s, begin_s + 1} <= health.lagged
     assert before_s not in health.lagged
     assert health.facts()["lagged_seconds"] == sorted(health.lagged)
-    elsewhere = Health()  # its monotonic clock began a day later
+    elsewhere = GeneratorHealth()  # its monotonic clock began a day later
     monotonic_ns, wall_ns = taken["clock"]
     elsewhere.add("q", taken | {"clock": [monotonic_ns - 86_400 * 10**9, wall_ns]})
     assert elsewhere.lagged == {second + 86_400 for second in health.lagged}
@@ -66,7 +66,7 @@ def test_the_cpu_share_is_of_the_time_since_the_last_take() -> None:
 
 
 def test_the_worst_process_speaks_for_the_run() -> None:
-    health = Health()
+    health = GeneratorHealth()
     health.add("calm", taken([100] * 100))
     health.add("late", taken([300_000] * 100, 0.97))
     assert health.lag_p99_s() == pytest.approx(0.3, rel=0.01)
@@ -76,13 +76,13 @@ def test_the_worst_process_speaks_for_the_run() -> None:
 
 
 def test_a_calm_generator_needs_no_advice() -> None:
-    health = Health()
+    health = GeneratorHealth()
     health.add("calm", taken([1_000] * 100, 0.5))
     assert health.advice() == ""
 
 
 def test_how_long_replies_lay_unread_is_that_of_the_worst_process_and_absent_where_nobody_knows() -> None:
-    health = Health()
+    health = GeneratorHealth()
     health.add("calm", taken([100]))
     assert "unread_p99_s" not in health.facts()
     for process, unread_us in (("a", [50] * 200), ("b", [3_000] * 3)):
@@ -104,4 +104,4 @@ def test_a_probe_tells_what_the_recorder_was_told_since_the_last_take() -> None:
 
 def test_a_damaged_report_is_a_value_error() -> None:
     with pytest.raises((ValueError, KeyError)):
-        Health().add("p", {"lag": [1]})
+        GeneratorHealth().add("p", {"lag": [1]})

@@ -7,14 +7,22 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from swarmproof.load.scheduling.timing.arrivals import CONSTANT, KINDS, POISSON, SLOT, Arrivals, Schedule, Share
+from swarmproof.load.scheduling.timing.arrivals import (
+    CONSTANT,
+    KINDS,
+    POISSON,
+    SLOT,
+    Arrivals,
+    ArrivalSchedule,
+    ArrivalShare,
+)
 from swarmproof.records.rates import parse_stages
 
 S = 1_000_000_000
 NEVER_LATE = 10**18
 
 
-def dues_until(schedule: Schedule, end_ns: int) -> list[int]:
+def dues_until(schedule: ArrivalSchedule, end_ns: int) -> list[int]:
     """All arrivals before a time, straight from the schedule."""
     found: list[int] = []
     for number in itertools.count():
@@ -25,14 +33,14 @@ def dues_until(schedule: Schedule, end_ns: int) -> list[int]:
     raise AssertionError
 
 
-def of_rate(text: str, kind: str = CONSTANT, seed: int = 0) -> Schedule:
-    return Schedule(parse_stages(text), kind, seed)
+def of_rate(text: str, kind: str = CONSTANT, seed: int = 0) -> ArrivalSchedule:
+    return ArrivalSchedule(parse_stages(text), kind, seed)
 
 
-def alone(schedule: Schedule, max_lateness_ns: int = NEVER_LATE) -> Arrivals:
+def alone(schedule: ArrivalSchedule, max_lateness_ns: int = NEVER_LATE) -> Arrivals:
     arrivals = Arrivals(schedule, max_lateness_ns)
     arrivals.start(0)
-    arrivals.share(Share(0, 0, 1))
+    arrivals.share(ArrivalShare(0, 0, 1))
     return arrivals
 
 
@@ -111,7 +119,9 @@ def test_every_arrival_is_issued_exactly_once_over_any_sharing_and_resharing(
             _, from_ns, members = news.pop(0)
             order = sorted(members)
             for number, worker in enumerate(workers):
-                worker.share(Share(from_ns, order.index(number) if number in members else -1, max(1, len(order))))
+                worker.share(
+                    ArrivalShare(from_ns, order.index(number) if number in members else -1, max(1, len(order)))
+                )
         step_ns = min(next(pauses), news[0][0] - now_ns) if news else next(pauses)
         for number, worker in enumerate(workers):
             while got := worker.take(now_ns, 7):
@@ -134,7 +144,7 @@ def absolute(changes: list[tuple[int, set[int]]]) -> list[tuple[int, set[int]]]:
     return result
 
 
-def owned_by_somebody(schedule: Schedule, sharings: list[tuple[int, set[int]]], end_ns: int) -> list[int]:
+def owned_by_somebody(schedule: ArrivalSchedule, sharings: list[tuple[int, set[int]]], end_ns: int) -> list[int]:
     """All arrivals but those of times in which nobody had a share."""
     return [
         due for due in dues_until(schedule, end_ns) if [members for from_ns, members in sharings if from_ns <= due][-1]
@@ -158,7 +168,7 @@ def test_shares_are_of_equal_size() -> None:
     for index in range(3):
         arrivals = Arrivals(schedule, NEVER_LATE)
         arrivals.start(0)
-        arrivals.share(Share(0, index, 3))
+        arrivals.share(ArrivalShare(0, index, 3))
         counts.append(len(arrivals.take(9 * S, 100_000)))
     assert max(counts) - min(counts) <= 2 + 9000 // SLOT
     assert sum(counts) == 9001
@@ -176,7 +186,7 @@ def test_one_that_joins_late_starts_there_and_not_at_the_beginning() -> None:
     schedule.slot = noted  # type: ignore[method-assign, assignment]
     arrivals = Arrivals(schedule, NEVER_LATE)
     arrivals.start(0)
-    arrivals.share(Share(3600 * S, 0, 1))
+    arrivals.share(ArrivalShare(3600 * S, 0, 1))
     assert arrivals.next_due_ns() == 3600 * S
     assert len(asked) < 5
 
@@ -205,5 +215,5 @@ def test_at_the_end_everything_that_was_due_is_accounted_for() -> None:
     arrivals.close(3 * S + 1)
     assert (arrivals.issued, arrivals.dropped, arrivals.unissued) == (4, 16, 11)
     assert arrivals.take(100 * S, 10) == []
-    arrivals.share(Share(0, 0, 1))
+    arrivals.share(ArrivalShare(0, 0, 1))
     assert arrivals.next_due_ns() is None
