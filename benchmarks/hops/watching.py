@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 
 from swarmproof.records.hops import HopRow, ServiceLayout, read_hops
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.supervisor.supervisor import Supervisor
+from swarmproof.supervisor.testbed import Testbed
 from swarmproof.supervisor.watch.traffic_watch import TrafficWatch
 from swarmproof.systems.command.config import CommandTable
 
@@ -43,7 +43,7 @@ def watch(traffic: Traffic, folder: Path, seconds: float) -> Watched:
     caller = {"name": "caller", "command": calling, "ready": "log:connected", "depends_on": ["server"]}
     tables = [CommandTable.model_validate({"kind": "command", **keys}) for keys in (server, caller)]
     run = RunDirectory.create(folder, "hops")
-    with Supervisor(run, tables, seed=1, say=lambda _: None) as supervisor:
+    with Testbed(run, tables, seed=1, say=lambda _: None) as supervisor:
         supervisor.start(needs_control=False)
         others = set(threading.enumerate())
         watcher = TrafficWatch(

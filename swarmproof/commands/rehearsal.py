@@ -14,7 +14,7 @@ lazy from swarmproof.report.text.printer import Printer
 lazy from swarmproof.supervisor.api.execution import PLAN_ERRORS, request_for
 lazy from swarmproof.supervisor.plan.errors import PlanError
 lazy from swarmproof.supervisor.plan.overrides import parsed
-lazy from swarmproof.supervisor.rehearsal.session import TryOptions, rehearse
+lazy from swarmproof.supervisor.rehearsal.rehearse import TryOptions, rehearse
 lazy from swarmproof.targets.runtime.program import common_errors
 
 _EXIT_FAILED: Final = 1

@@ -13,7 +13,7 @@ from swarmproof.supervisor.plan.errors import PlanError
 from swarmproof.supervisor.plan.redacted import doubtful_values
 from swarmproof.supervisor.plan.schema import SUFFIX, load_plan
 from swarmproof.supervisor.resolved import ResolvedPlan
-from swarmproof.supervisor.supervisor import Supervisor
+from swarmproof.supervisor.testbed import Testbed
 from swarmproof.targets.runtime.ending import Terminated, undisturbed
 from swarmproof.targets.stores.systems import DATA
 from swarmproof.targets.tables import ClusterTable, DataTable, TargetTable
@@ -43,36 +43,34 @@ def up(
         raise PlanError(f"--ack must be raw or framed, not {ack!r}")
     printer = Printer(quiet=quiet)
     equip = partial(_with, links=links, disks=disks, clocks=clocks)
-    supervise = _for_plan if any(word.endswith(SUFFIX) for word in words) else _for_kinds
-    supervisor = supervise(words, equip, {"ack": ack} if ack else {}, root, printer)
+    create = _for_plan if any(word.endswith(SUFFIX) for word in words) else _for_kinds
+    testbed = create(words, equip, {"ack": ack} if ack else {}, root, printer)
     try:
-        supervisor.start()
-        printer.table(targets_table(supervisor.rows()))
-        printer.say(f"logs in {supervisor.run.nodes_dir}; stop with Ctrl-C or `swarmproof down`")
-        while not supervisor.ended.wait(LOOK_AT_SIGNALS_S):
+        testbed.start()
+        printer.table(targets_table(testbed.rows()))
+        printer.say(f"logs in {testbed.run.nodes_dir}; stop with Ctrl-C or `swarmproof down`")
+        while not testbed.ended.wait(LOOK_AT_SIGNALS_S):
             pass
     except KeyboardInterrupt, Terminated:
         pass  # being told to stop is how this command ends well
     finally:
         with undisturbed():
             printer.say("stopping ...")
-            supervisor.close()
+            testbed.close()
     printer.say("all stopped")
     return EXIT_VALID
 
 
-def _for_kinds(
-    words: Sequence[str], equip: _Equip, options: dict[str, str], root: Path, printer: Printer
-) -> Supervisor:
+def _for_kinds(words: Sequence[str], equip: _Equip, options: dict[str, str], root: Path, printer: Printer) -> Testbed:
     tables = [equip(table_for(word)).with_load_options(options) for word in words or EVERYTHING]
     kinds = [table.kind for table in tables if isinstance(table, ClusterTable)]
     if twice := [kind for kind in kinds if kinds.count(kind) > 1]:
         raise PlanError(f"{twice[0]} is listed twice; start the second with a separate `swarmproof up --out DIR`")
     run = RunDirectory.create(root, "up")
-    return Supervisor(run, tables, seed=1, say=printer.say)
+    return Testbed(run, tables, seed=1, say=printer.say)
 
 
-def _for_plan(words: Sequence[str], equip: _Equip, options: dict[str, str], root: Path, printer: Printer) -> Supervisor:
+def _for_plan(words: Sequence[str], equip: _Equip, options: dict[str, str], root: Path, printer: Printer) -> Testbed:
     """The plan's faults are not injected, but its targets get what they would need."""
     if len(words) > 1:
         raise PlanError("give `swarmproof up` either one plan file or kinds of target")
@@ -87,7 +85,7 @@ def _for_plan(words: Sequence[str], equip: _Equip, options: dict[str, str], root
         printer.warn(warning)
     for line in plan.preflight(faults=()):
         printer.say(line)
-    return Supervisor.for_plan(RunDirectory.create(root, "up"), resolved, printer)
+    return Testbed.for_plan(RunDirectory.create(root, "up"), resolved, printer)
 
 
 def _with(table: TargetTable, *, links: bool, disks: bool, clocks: bool) -> TargetTable:

@@ -9,12 +9,12 @@ from swarmproof.supervisor.launcher.locust_process import Load, LocustFleet
 from swarmproof.supervisor.launcher.scenarios import is_built_in
 from swarmproof.supervisor.load_hosts import environment_for
 from swarmproof.supervisor.plan.schema import Plan
-from swarmproof.supervisor.supervisor import Supervisor
+from swarmproof.supervisor.testbed import Testbed
 from swarmproof.targets.own_cluster import OwnCluster
 from swarmproof.targets.runtime.node import NodeSpec
 
 
-def prepare_own_clusters(supervisor: Supervisor, plan: Plan, files: Sequence[Path], launch: Launch, host: str) -> None:
+def prepare_own_clusters(testbed: Testbed, plan: Plan, files: Sequence[Path], launch: Launch, host: str) -> None:
     """Let each such cluster ask the locustfile's users for its leader, and note which fault needs a leader.
 
     Call this before the targets start. `files` are the locustfiles, and `host` is the users' `--host`.
@@ -24,14 +24,14 @@ def prepare_own_clusters(supervisor: Supervisor, plan: Plan, files: Sequence[Pat
         addresses = cluster.references()["nodes"].split(",")
         is_loaded = any(address in host for address in addresses)
         nodes = [(member.host, member.port) for member in cluster.members]
-        env = environment_for(plan.load.env, supervisor.targets)
+        env = environment_for(plan.load.env, testbed.targets)
         hosts = {"host": host if is_loaded else cluster.address}
         load = Load(files[0], 1, hosts=hosts, options=plan.load.locust_options, launch=launch, files=files, env=env)
-        fleet = LocustFleet(supervisor.run, load, supervisor.guard, supervisor.say)
-        directory = supervisor.run.nodes_dir / cluster.name / "leader"
+        fleet = LocustFleet(testbed.run, load, testbed.guard, testbed.say)
+        directory = testbed.run.nodes_dir / cluster.name / "leader"
         return fleet.role_server(directory, addresses, nodes, is_loaded=is_loaded)
 
-    for cluster in supervisor.clusters:
+    for cluster in testbed.clusters:
         if not isinstance(cluster, OwnCluster):
             continue
         if not all(map(is_built_in, files)):

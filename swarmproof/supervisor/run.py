@@ -1,10 +1,10 @@
-"""A run from top to bottom: `swarmproof run`, `run_plan` and each step of a search call `supervise`.
+"""The supervisor: `supervise` is a run from top to bottom, for the main job, `swarmproof run`, `run_plan` and searches.
 
 The first Ctrl-C ends the load early and still gives a verdict; a second one, SIGTERM or SIGHUP only cleans up.
 """
 
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 
 from swarmproof.core.details import wants_details
 from swarmproof.core.features import FEATURES
@@ -15,25 +15,19 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.contents import Contents
 from swarmproof.report.text.printer import Printer, targets_table
 from swarmproof.supervisor.dry_run import print_plan
-from swarmproof.supervisor.launcher.remote_workers import RemoteWorkers
+from swarmproof.supervisor.launcher.remote_workers import RemoteJob, RemoteWorkers
 from swarmproof.supervisor.load import choose_hosts
+from swarmproof.supervisor.load_test import LoadTest
 from swarmproof.supervisor.own_clusters import prepare_own_clusters
-from swarmproof.supervisor.performance_report import print_performance_report
 from swarmproof.supervisor.request import RunRequest
 from swarmproof.supervisor.resolved import ResolvedPlan
-from swarmproof.supervisor.session import Session
-from swarmproof.supervisor.supervisor import Supervisor
-from swarmproof.supervisor.web_session import WebSession
+from swarmproof.supervisor.testbed import Testbed
+from swarmproof.supervisor.web_load_test import WebLoadTest
 from swarmproof.targets.runtime.ending import Terminated, undisturbed
 from swarmproof.targets.runtime.errors import TargetError
 
 # The web UI accepts any number of users; the targets' connection limits are set for this many.
 WEB_USERS = 10_000
-
-
-def run(request: RunRequest) -> int:
-    """Run a plan and return the exit code. Raises the same errors as `supervise`."""
-    return supervise(request)[0]
 
 
 def supervise(request: RunRequest) -> tuple[int, Contents | None]:
@@ -50,27 +44,27 @@ def supervise(request: RunRequest) -> tuple[int, Contents | None]:
             printer.result(pod_workers.describe())
         return 0, None
     with ExitStack() as at_end:
-        with _start(request, resolved, printer, pod_workers) as session:  # the services, in dependency order
-            at_end.callback(session.final_metrics.close)
-            at_end.callback(session.warn_of_missing_exports)
-            at_end.enter_context(_noting_termination(session))
-            session.load()  # Locust, with the faults on schedule
-            session.settle()  # heal, run the final reads, stop the services
-        exit_code = session.conclude()  # check the records and report
+        with _undisturbed_exit() as processes:
+            testbed = processes.enter_context(_create_testbed(request, printer))
+            _start_servers(request, testbed, printer, pod_workers)  # in dependency order
+            pods = _start_pods(request, testbed, pod_workers, processes) if pod_workers else None
+            test_class = WebLoadTest if request.web else LoadTest
+            test = test_class(request, testbed, resolved.schedule, resolved.scenario, printer, pods=pods)
+            processes.callback(test.abandon)
+            at_end.enter_context(_closing(test))
+            with test.loading():
+                test.start_load()  # Locust, with the users
+                while test.await_load():  # once, or for each test that is started in the web UI
+                    test.start_faults()  # their times count from the start of the load
+                    test.follow_load()
+            test.run_final_reads()  # after healing all faults
+            test.stop()
+            test.print_performance_report()
+        exit_code = test.conclude()  # the verdict: check the records and report
         with suppress(KeyboardInterrupt, Terminated):  # the verdict remains
-            session.export()
-            session.final_metrics.await_scrapers(exit_code)
-    return exit_code, session.contents
-
-
-@contextmanager
-def _noting_termination(session: Session) -> Iterator[None]:
-    try:
-        yield
-    except KeyboardInterrupt, Terminated:
-        with undisturbed():
-            session.note_termination()
-        raise
+            test.export()
+            test.final_metrics.await_scrapers(exit_code)
+    return exit_code, test.contents
 
 
 def resolve(request: RunRequest, printer: Printer) -> ResolvedPlan:
@@ -104,62 +98,75 @@ def _pod_workers(resolved: ResolvedPlan, printer: Printer) -> RemoteWorkers | No
     return workers
 
 
-def start_targets(request: RunRequest, supervisor: Supervisor) -> None:
+def start_targets(request: RunRequest, testbed: Testbed) -> None:
     """Start the services in dependency order. A wrong host is refused before that. Raises TargetError."""
     resolved = request.resolved
-    host = choose_hosts(resolved, supervisor.targets).get("host", "")
-    prepare_own_clusters(supervisor, resolved.plan, resolved.locustfiles, resolved.launch, host)
+    host = choose_hosts(resolved, testbed.targets).get("host", "")
+    prepare_own_clusters(testbed, resolved.plan, resolved.locustfiles, resolved.launch, host)
     if request.on_start:
-        request.on_start(supervisor.run)
-    supervisor.start(needs_control=request.web, launch=resolved.launch)
+        request.on_start(testbed.run)
+    testbed.start(needs_control=request.web, launch=resolved.launch)
 
 
-@contextmanager
-def _start(
-    request: RunRequest, resolved: ResolvedPlan, printer: Printer, pod_workers: RemoteWorkers | None
-) -> Iterator[Session]:
-    """Create the run directory and start the services. Leaving the context stops every process of the run."""
+def _create_testbed(request: RunRequest, printer: Printer) -> Testbed:
+    """Create the run directory and the targets, without starting them."""
+    resolved = request.resolved
     plan, launch = resolved.plan, resolved.launch
     if launch.may_be_endless and plan.load.run_time is None and not (request.web or resolved.stages_s):
         printer.say("no run time (-t) is given: the load runs until the script ends it or you press Ctrl-C")
     users = max(plan.load.users, WEB_USERS) if request.web else plan.load.users
-    if plan.load.classes or not request.web:  # WEB_USERS leaves room for a script's Loads, without importing it
+    if plan.load.classes or not request.web:  # WEB_USERS allows for a script's Loads, without importing it
         users += resolved.class_users
     directory = request.directory or RunDirectory.create(request.root, request.name)
     printer.say(plan.title or f"running {request.file.name if request.file else request.name}")
     if request.web and resolved.network.isolated:
         _ = resolved.web_port  # choose it now: inside the namespaces, the machine's ports cannot be probed
-    supervisor = Supervisor.for_plan(directory, resolved, printer, users)
-    pods = session = None
+    return Testbed.for_plan(directory, resolved, printer, users)
+
+
+def _start_servers(request: RunRequest, testbed: Testbed, printer: Printer, pod_workers: RemoteWorkers | None) -> None:
+    """Start the targets and list them. Refuses workers that cannot reach them, and deploys that cannot work."""
+    if pod_workers:
+        pod_workers.check(testbed.targets)
+        pod_workers.save_file_list(testbed.run.path)
+    start_targets(request, testbed)
+    prepare_deploys([fault.spec for fault in request.resolved.schedule], testbed.targets, testbed.commands)
+    printer.say("")
+    # Each target has just announced its address, so the table adds something only for those with several nodes.
+    has_nodes = any(len(target.members) > 1 for target in testbed.targets)
+    if testbed.targets and not request.quiet and (has_nodes or wants_details()):
+        printer.table(targets_table(testbed.rows()))
+
+
+def _start_pods(request: RunRequest, testbed: Testbed, workers: RemoteWorkers, processes: ExitStack) -> RemoteJob:
+    pods = workers.job(testbed.targets)
+    processes.callback(pods.close)
+    run_time_s = None if request.web else request.resolved.plan.load.run_time
+    stop_timeout_s = max(request.resolved.profile.stop_timeout_s, request.launch.stop_timeout_s)
+    pods.start(run_time_s and run_time_s + stop_timeout_s, stop_timeout_s)
+    return pods
+
+
+@contextmanager
+def _undisturbed_exit() -> Iterator[ExitStack]:
+    """Yield a stack whose clean-up no signal interrupts."""
+    stack = ExitStack()
     try:
-        if pod_workers:
-            pod_workers.check(supervisor.targets)
-            pod_workers.save_file_list(directory.path)
-        start_targets(request, supervisor)
-        prepare_deploys([one.spec for one in resolved.schedule], supervisor.targets, supervisor.commands)
-        printer.say("")
-        # Each target has just announced its address, so the table adds something only for those with several nodes.
-        has_nodes = any(len(target.members) > 1 for target in supervisor.targets)
-        if supervisor.targets and not request.quiet and (has_nodes or wants_details()):
-            printer.table(targets_table(supervisor.rows()))
-        if pod_workers:
-            pods = pod_workers.job(supervisor.targets)
-            run_time_s = None if request.web else plan.load.run_time
-            stop_timeout_s = max(resolved.profile.stop_timeout_s, request.launch.stop_timeout_s)
-            pods.start(run_time_s and run_time_s + stop_timeout_s, stop_timeout_s)
-        session_class = WebSession if request.web else Session
-        session = session_class(request, supervisor, resolved.schedule, resolved.scenario, printer, pods=pods)
-        yield session
-        if isinstance(session, WebSession):
-            session.print_performance_report()
-        else:
-            print_performance_report(directory, printer)
+        yield stack
     finally:
         with undisturbed():
-            try:
-                if session:
-                    session.abandon()
-            finally:
-                if pods:
-                    pods.close()
-                supervisor.close()
+            stack.close()
+
+
+@contextmanager
+def _closing(test: LoadTest) -> Iterator[None]:
+    """Leave it when the run's processes are gone. It records a termination, and closes the endpoint of the metrics."""
+    with closing(test.final_metrics):
+        try:
+            yield
+        except KeyboardInterrupt, Terminated:
+            with undisturbed():
+                test.note_termination()
+            raise
+        finally:
+            test.warn_of_missing_exports()

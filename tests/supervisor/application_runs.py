@@ -5,12 +5,12 @@ from pathlib import Path
 from typing import Any
 
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.supervisor.supervisor import Supervisor
+from swarmproof.supervisor.testbed import Testbed
 from swarmproof.systems.command.config import CommandTable
 
 RUN = [sys.executable, "-m", "swarmproof", "run", "plan.toml", "--out", "runs"]
 
 
-def supervisor(folder: Path, **targets: dict[str, Any]) -> Supervisor:
+def supervisor(folder: Path, **targets: dict[str, Any]) -> Testbed:
     tables = [CommandTable(kind="command", name=name, **keys).relative_to(folder) for name, keys in targets.items()]
-    return Supervisor(RunDirectory.create(folder / "runs", "test"), tables, seed=1, say=lambda _: None)
+    return Testbed(RunDirectory.create(folder / "runs", "test"), tables, seed=1, say=lambda _: None)

@@ -79,12 +79,12 @@ hlog.lines = endless
 #: The run is past its time limit as soon as the slow work has begun.
 OVERDUE = """
 import threading, time
-from swarmproof.supervisor import session
+from swarmproof.supervisor import load_test
 
 def expire():
     while not os.path.exists("runs/latest/nodes/.step.json"):
         time.sleep(0.05)
-    session.OVERTIME_SHARE = -1000
+    load_test.OVERTIME_SHARE = -1000
 
 threading.Thread(target=expire, daemon=True).start()
 """

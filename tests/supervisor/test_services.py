@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.supervisor.supervisor import Supervisor
+from swarmproof.supervisor.testbed import Testbed
 from swarmproof.systems.command.config import CommandTable
 from swarmproof.targets.runtime.errors import TargetNotStarted
 from swarmproof.targets.runtime.process import State
@@ -18,16 +18,16 @@ pytestmark = pytest.mark.further
 SERVE = "echo up; while :; do sleep 0.05; done"
 
 
-def supervise(folder: Path, **services: tuple[str, list[str]]) -> Supervisor:
+def supervise(folder: Path, **services: tuple[str, list[str]]) -> Testbed:
     common: dict[str, Any] = {"kind": "command", "ready": "log:^up", "ready_within": 600, "cwd": str(folder)}
     tables = [
         CommandTable(name=name, command=["sh", "-c", script], depends_on=needs, **common)
         for name, (script, needs) in services.items()
     ]
-    return Supervisor(RunDirectory.create(folder / "with space", "run"), tables, seed=1, say=print)
+    return Testbed(RunDirectory.create(folder / "with space", "run"), tables, seed=1, say=print)
 
 
-def states(supervisor: Supervisor) -> list[State]:
+def states(supervisor: Testbed) -> list[State]:
     return [target.members[0].process.state for target in supervisor.targets]
 
 

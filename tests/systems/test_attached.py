@@ -20,7 +20,7 @@ from swarmproof.records.run.resources import SHORTEST_SAMPLE_S
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.servers.raft.options import PEER_PORT_OFFSET
 from swarmproof.supervisor.plan.schema import parse_plan
-from swarmproof.supervisor.supervisor import Supervisor
+from swarmproof.supervisor.testbed import Testbed
 from swarmproof.targets.runtime.agent.folder import FOLDER_VARIABLE, SECRET_VARIABLE, AgentFolder
 from swarmproof.targets.runtime.control import ControlError, ask
 from swarmproof.targets.runtime.errors import TargetError
@@ -76,13 +76,13 @@ class Stack(ExitStack):
 
         return wait_until(serving, "the server", WITHIN_S)
 
-    def supervisor(self, **table: object) -> Supervisor:
+    def supervisor(self, **table: object) -> Testbed:
         tables = [TABLES[str(table["kind"])].model_validate(table)]
-        supervisor = self.enter_context(Supervisor(RunDirectory.create(self.folder, "up"), tables, seed=1, say=print))
+        supervisor = self.enter_context(Testbed(RunDirectory.create(self.folder, "up"), tables, seed=1, say=print))
         supervisor.start()
         return supervisor
 
-    def envelope_supervisor(self) -> Supervisor:
+    def envelope_supervisor(self) -> Testbed:
         return self.supervisor(kind="envelope", attach=f"tcp://{HOSTS[0]}:{self.port}")
 
 

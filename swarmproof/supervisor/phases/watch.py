@@ -22,7 +22,7 @@ from swarmproof.supervisor.phases.rules import HOW_LONG, LoadState, decide
 from swarmproof.supervisor.phases.slow_start import SlowStart
 from swarmproof.supervisor.request import HarnessFailed
 from swarmproof.supervisor.resolved import ResolvedPlan
-from swarmproof.supervisor.supervisor import Supervisor
+from swarmproof.supervisor.testbed import Testbed
 
 #: It looks with each line of progress, and at this interval without one.
 _LOOK_EVERY_S: Final = 2.0
@@ -36,10 +36,10 @@ _EARLY_BY_S: Final = 0.5
 
 
 class PhaseWatch:
-    """Follows one load from its start, and sets `Supervisor.phase`."""
+    """Follows one load from its start, and sets `Testbed.phase`."""
 
-    def __init__(self, run: RunDirectory, supervisor: Supervisor, resolved: ResolvedPlan, start_ns: int) -> None:
-        self._run, self._supervisor, self._start_s = run, supervisor, start_ns / NS_PER_S
+    def __init__(self, run: RunDirectory, testbed: Testbed, resolved: ResolvedPlan, start_ns: int) -> None:
+        self._run, self._testbed, self._start_s = run, testbed, start_ns / NS_PER_S
         self._info, self._info_stamp = RunInfo(), (0, 0)
         planned, load = resolved.plan.load, self._read_info().load
         #: For how long the load runs, if that is known yet.
@@ -52,7 +52,7 @@ class PhaseWatch:
         self._lag_s = WORKERS_LAG_S if is_remote else _LOCAL_LAG_S if planned.workers else 0.0
         self._paused_until_s = 0.0
         #: Whoever presses Stop in the web UI needs to know what is still awaited, too.
-        self._runs_until_stop = resolved.is_interactive and bool(supervisor.targets) and not resolved.ends_by_evidence
+        self._runs_until_stop = resolved.is_interactive and bool(testbed.targets) and not resolved.ends_by_evidence
         # A class with a Load can outlast the stages of the plan's rate.
         awaits_evidence = resolved.ends_by_evidence or bool(resolved.schedule and load.profile.class_groups)
         has_end = self.length_s or load.has_shape or load.profile.is_finite
@@ -60,15 +60,15 @@ class PhaseWatch:
         self.ends_by_itself = bool(has_end or (awaits_evidence and not self._runs_until_stop))
         if (awaits_evidence or self._runs_until_stop) and not has_end:
             self._tail = LatencyTail(run, start_ns, reads_sums=bool(is_remote))
-            supervisor.say(f"the load runs {'until you press Stop' if self._runs_until_stop else HOW_LONG}")
-        supervisor.load_can_wait = self._tail is not None and not self._runs_until_stop
-        self._logins = LoginWait(planned.login_wait or 0.0, supervisor.say)
-        self._slow_start = SlowStart(supervisor.request_counts)
+            testbed.say(f"the load runs {'until you press Stop' if self._runs_until_stop else HOW_LONG}")
+        testbed.load_can_wait = self._tail is not None and not self._runs_until_stop
+        self._logins = LoginWait(planned.login_wait or 0.0, testbed.say)
+        self._slow_start = SlowStart(testbed.request_counts)
         self._logging_in_s = 0.0
 
     def why_faults_wait(self) -> str:
         """Return why the load is not ready for a scheduled fault, or "". The fault engine's threads call it."""
-        progress, can_wait = self._supervisor.progress, self._supervisor.load_can_wait
+        progress, can_wait = self._testbed.progress, self._testbed.load_can_wait
         if reason := self._logins.why_faults_wait(progress, awaits_ramp=can_wait, length_s=self.length_s):
             self._logging_in_s = time.monotonic()
             return reason
@@ -80,7 +80,7 @@ class PhaseWatch:
 
     def look(self, *, has_progress: bool) -> None:
         """Update the phase, and end the load if its time has come. Raises HarnessFailed."""
-        supervisor, now_s = self._supervisor, time.monotonic()
+        testbed, now_s = self._testbed, time.monotonic()
         is_due = (has_progress or now_s >= self._state.now_s + _LOOK_EVERY_S) and now_s >= self._paused_until_s
         if not is_due or self.has_ended_load or self._read_info().load.end_ns:
             return
@@ -88,15 +88,15 @@ class PhaseWatch:
         if (tail := self._tail) is None:
             phase = self._state.current_phase()
             is_endless = phase.name == phases.CLOSING and not self.ends_by_itself
-            supervisor.phase = phase | CurrentPhase(reason="press Ctrl-C for the verdict") if is_endless else phase
+            testbed.phase = phase | CurrentPhase(reason="press Ctrl-C for the verdict") if is_endless else phase
             return
         tail.read_new()
         self._state = replace(
             self._state,
-            spawning_s=now_s if supervisor.progress.get("state") == "spawning" else self._state.spawning_s,
+            spawning_s=now_s if testbed.progress.get("state") == "spawning" else self._state.spawning_s,
             logging_in_s=self._logging_in_s,
-            has_users=bool(supervisor.progress.get("users")),
-            services_away=supervisor.service_watch.coming_back(),
+            has_users=bool(testbed.progress.get("users")),
+            services_away=testbed.service_watch.coming_back(),
             last_writes=tail.store.evidence.last_writes,
             delays=(ReadStatus.read(self._run) or ReadStatus()).delays,
             classes=tail.store.evidence.load.classes,
@@ -105,9 +105,9 @@ class PhaseWatch:
         if self._runs_until_stop:
             is_free = ending.cause == phases.DECIDED
             texts = ["you to inject a fault or press Stop"] if is_free else phase.awaited
-            supervisor.phase = self._state.current_phase() | CurrentPhase(awaited=texts)
+            testbed.phase = self._state.current_phase() | CurrentPhase(awaited=texts)
             return
-        supervisor.phase, self._ending = phase, ending
+        testbed.phase, self._ending = phase, ending
         if self.has_ended_load:
             self._end_load()
 
@@ -134,12 +134,12 @@ class PhaseWatch:
 
     def _faults(self) -> FaultProgress:
         """The end of a mark is known in advance, so the load waits for it as it does for a deadline."""
-        faults = self._supervisor.engine.progress()
-        return faults._replace(healed=[*faults.healed, *self._supervisor.marks()])
+        faults = self._testbed.engine.progress()
+        return faults._replace(healed=[*faults.healed, *self._testbed.marks()])
 
     def _examine(self, tail: LatencyTail) -> Awaited | None:
         began_s, faults = time.thread_time(), self._state.faults
-        complete_s = self._supervisor.progress["at_ns"] / NS_PER_S - self._lag_s
+        complete_s = self._testbed.progress["at_ns"] / NS_PER_S - self._lag_s
         found = awaited(Requests(tail.store, self._info, complete_s), [*faults.healed, *faults.held])
         self._paused_until_s = time.monotonic() + min((time.thread_time() - began_s) / _CPU_SHARE, _MAX_PAUSE_S)
         return found
@@ -147,7 +147,7 @@ class PhaseWatch:
     def _end_load(self) -> None:
         self.length_s = self._state.now_s - self._start_s
         if self._ending.awaited:
-            self._supervisor.say(f"gave up waiting for {', '.join(self._ending.awaited)} at {self.length_s:.0f} s")
+            self._testbed.say(f"gave up waiting for {', '.join(self._ending.awaited)} at {self.length_s:.0f} s")
         try:
             end_load_file(self._run).touch()
         except OSError as error:

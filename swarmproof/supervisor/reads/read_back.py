@@ -14,7 +14,7 @@ from swarmproof.report.text.printer import Printer
 from swarmproof.supervisor.launcher.locust_process import LocustFleet
 from swarmproof.supervisor.reads.read_job import read_stores
 from swarmproof.supervisor.reads.store_nodes import members_at, nodes_left_out, with_all_nodes
-from swarmproof.supervisor.supervisor import Supervisor
+from swarmproof.supervisor.testbed import Testbed
 from swarmproof.targets.base import Target
 from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.leader_watch import LEADER
@@ -26,7 +26,7 @@ REPLICATED_WITHIN_S: Final = 5.0
 
 
 def read_back(
-    supervisor: Supervisor,
+    testbed: Testbed,
     fleet: LocustFleet,
     run: RunDirectory,
     say: Callable[[str], None],
@@ -39,9 +39,9 @@ def read_back(
     `late` is the result of `wait_for_clusters`. `read` does the reading; by default a new Locust process does.
     Raises HistoryError or OSError.
     """
-    late = wait_for_clusters(supervisor, say) if late is None else late
+    late = wait_for_clusters(testbed, say) if late is None else late
     stores = written_in(run)
-    homes = [_cluster_of(store, supervisor.clusters) for store in stores]
+    homes = [_cluster_of(store, testbed.clusters) for store in stores]
     for store, cluster in zip(stores, homes, strict=True):
         # Only a leader shows what replicas must have.
         store.settled = cluster is not None and cluster.has_leader and cluster.tracks_replicas
@@ -54,15 +54,15 @@ def read_back(
     for name, store, cluster, answer in zip(store_names(stores), stores, homes, answers, strict=True):
         found = FinalRead.from_json(answer)
         if store.writer and not found.damaged:  # rewriting a user class's malformed answer would hide it from the judge
-            nodes = members_at(store.writer.host, supervisor.targets)
-            names = _node_names(store, nodes, supervisor.targets)
+            nodes = members_at(store.writer.host, testbed.targets)
+            names = _node_names(store, nodes, testbed.targets)
             found = _renamed(found, names)
             # Stored names tell the judge that the history's numbers are not those of the cluster.
             if names and not (cluster and nodes == [member.name for member in cluster.members]):
                 found |= FinalRead(node_names={plain[1:]: node for plain, node in names.items()})
             if cluster:
                 found = _with_cluster_state(found, store, nodes, cluster, late[cluster.name])
-            if left_out := nodes_left_out(store.writer.host, hosts, supervisor.targets):
+            if left_out := nodes_left_out(store.writer.host, hosts, testbed.targets):
                 why = "is not in the users' host; list all nodes in [load] host"
                 found |= FinalRead(unread={**found.unread, **dict.fromkeys(left_out, why)})
         elsewhere = [
@@ -94,9 +94,9 @@ def describe(found: Mapping[str, Any]) -> list[str]:
     return lines
 
 
-def wait_for_clusters(supervisor: Supervisor, say: Callable[[str], None]) -> dict[str, list[str]]:
+def wait_for_clusters(testbed: Testbed, say: Callable[[str], None]) -> dict[str, list[str]]:
     """Wait until all nodes have rejoined and caught up. Returns, by cluster, the nodes that have not in time."""
-    return {cluster.name: _wait_for(cluster, supervisor, say) for cluster in supervisor.clusters}
+    return {cluster.name: _wait_for(cluster, testbed, say) for cluster in testbed.clusters}
 
 
 def print_preflight(run: RunDirectory, printer: Printer, started: Sequence[ClusterTarget] = ()) -> None:
@@ -119,11 +119,11 @@ def print_cleanup(run: RunDirectory, printer: Printer) -> None:
             (printer.warn if cluster.removed is None else printer.say)(cluster.cleanup_line())
 
 
-def _wait_for(cluster: ClusterTarget, supervisor: Supervisor, say: Callable[[str], None]) -> list[str]:
+def _wait_for(cluster: ClusterTarget, testbed: Testbed, say: Callable[[str], None]) -> list[str]:
     """Wait until all nodes are back and have replicated one more write. Returns the names of the late ones."""
     if silent := cluster.wait_until_all_answer(ALL_BACK_WITHIN_S, skip_the_dead=True):
         say(f"not recovered within {show_s(ALL_BACK_WITHIN_S)}: {', '.join(silent)}")
-    supervisor.last_write(cluster, LAST_WRITE_WITHIN_S)
+    testbed.last_write(cluster, LAST_WRITE_WITHIN_S)
     return cluster.wait_until_all_answer(REPLICATED_WITHIN_S, skip_the_dead=True)
 
 

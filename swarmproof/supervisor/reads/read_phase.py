@@ -33,7 +33,7 @@ from swarmproof.records.step_progress import ProgressWatch
 from swarmproof.supervisor.launcher.locust_process import LocustFleet
 from swarmproof.supervisor.reads.read_back import read_back, wait_for_clusters
 from swarmproof.supervisor.reads.read_job import overdue, read_stores, time_limit_s
-from swarmproof.supervisor.supervisor import Supervisor
+from swarmproof.supervisor.testbed import Testbed
 from swarmproof.targets.runtime.ending import handling
 
 POLL_S: Final = 0.02
@@ -46,10 +46,8 @@ _SAME_SIGNAL_WITHIN_S: Final = 0.3
 class ReadPhase:
     """Leads the final reads of one test. `stop_timeout_s` is how long Locust lets its users finish their tasks."""
 
-    def __init__(
-        self, run: RunDirectory, supervisor: Supervisor, fleet: LocustFleet, stop_timeout_s: float = 0.0
-    ) -> None:
-        self._run, self._supervisor, self._fleet, self._say = run, supervisor, fleet, supervisor.say
+    def __init__(self, run: RunDirectory, testbed: Testbed, fleet: LocustFleet, stop_timeout_s: float = 0.0) -> None:
+        self._run, self._testbed, self._fleet, self._say = run, testbed, fleet, testbed.say
         self._stop_timeout_s = stop_timeout_s
         self._lines_shown, self._ends_early = 0, False
         self._has_reached_stores = False
@@ -70,7 +68,7 @@ class ReadPhase:
         """Begin to heal if the load has ended: `on_stop` and `test_stop` may wait for a server that has a fault."""
         if not self.has_load_ended and load_ended_file(self._run).exists():
             self.has_load_ended = True
-            self._supervisor.engine.begin_healing()
+            self._testbed.engine.begin_healing()
 
     def why_faults_wait(self) -> str:
         """Return why scheduled faults must be delayed, or "". The fault engine's threads call it."""
@@ -105,7 +103,7 @@ class ReadPhase:
             self._has_reached_stores = True
         if self._result is None:
             read = partial(self._read_stores, keeps_locust=keeps_locust)
-            self._result = read_back(self._supervisor, self._fleet, self._run, self._say, self._recover(), read=read)
+            self._result = read_back(self._testbed, self._fleet, self._run, self._say, self._recover(), read=read)
         return self._result
 
     @property
@@ -153,7 +151,7 @@ class ReadPhase:
         fleet, status, setups = self._fleet, ReadStatus.read(self._run) or ReadStatus(), self._fleet.setups()
         if not (status.cleans_up or setups.is_running or setups.needs_clean_up) or fleet.commander.pid is None:
             return
-        self._supervisor.engine.abandon()
+        self._testbed.engine.abandon()
         self.release_locust()
         if status.stage == LOADING or fleet.web_address:
             fleet.commander.terminate()
@@ -206,8 +204,8 @@ class ReadPhase:
     def _recover(self) -> dict[str, list[str]]:
         """Heal all faults and wait for the clusters, once. Returns the nodes that have not caught up, by cluster."""
         if self._late_nodes is None:
-            self._supervisor.engine.end_load()
-            self._late_nodes = wait_for_clusters(self._supervisor, self._say)
+            self._testbed.engine.end_load()
+            self._late_nodes = wait_for_clusters(self._testbed, self._say)
         return self._late_nodes
 
     def _read_stores(self, stores: Sequence[Written], *, keeps_locust: bool) -> list[dict[str, Any]]:

@@ -113,7 +113,7 @@ from swarmproof import {", ".join(name for name in swarmproof.__all__ if name !=
 assert not hasattr(signal, "SIGVTALRM")
 print(*sys.modules)
 from swarmproof import run_plan
-import swarmproof.supervisor.launcher.worker_host, swarmproof.supervisor.rehearsal.session
+import swarmproof.supervisor.launcher.worker_host, swarmproof.supervisor.rehearsal.rehearse
 import pwd
 """
     done = python("-c", script)

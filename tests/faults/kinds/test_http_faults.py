@@ -24,7 +24,7 @@ from swarmproof.supervisor.plan.networks import choose_network
 from swarmproof.supervisor.plan.overrides import Overrides, override
 from swarmproof.supervisor.plan.schema import Plan, parse_plan
 from swarmproof.supervisor.search.explore.candidates import candidates_of
-from swarmproof.supervisor.supervisor import Supervisor
+from swarmproof.supervisor.testbed import Testbed
 from tests.faults.sandbox import PROGRAM, Sandbox, sandbox
 from tests.support.processes import Process, wait_until
 
@@ -41,7 +41,7 @@ def planned(targets: str, *faults: str) -> Plan:
 class Rig:
     """A supervisor without a load: the test is the client."""
 
-    def __init__(self, supervisor: Supervisor) -> None:
+    def __init__(self, supervisor: Testbed) -> None:
         self.supervisor = supervisor
         self.url = supervisor.targets[0].references()["url"]
         self.port = int(supervisor.targets[0].references()["port"])
@@ -73,7 +73,7 @@ def start(run: RunDirectory) -> Iterator[Start]:
 
         def started(targets: str, *faults: str) -> Rig:
             tables = planned(targets, *faults).targets_to_start()
-            supervisor = stack.enter_context(Supervisor(run, tables, seed=1, say=print))
+            supervisor = stack.enter_context(Testbed(run, tables, seed=1, say=print))
             supervisor.start()
             return Rig(supervisor)
 

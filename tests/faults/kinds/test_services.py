@@ -18,7 +18,7 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.supervisor.plan.errors import PlanError
 from swarmproof.supervisor.plan.overrides import Overrides, override
 from swarmproof.supervisor.plan.schema import Plan, parse_plan
-from swarmproof.supervisor.supervisor import Supervisor
+from swarmproof.supervisor.testbed import Testbed
 from swarmproof.targets.runtime.node import Child
 from tests.support.components import require
 
@@ -30,7 +30,7 @@ SHOP = """target = [
     {kind = "command", name = "cron", command = "sh -c 'sleep 300' {redis.host}", ready = "log:^"},
 ]
 """
-Start = Callable[..., Supervisor]
+Start = Callable[..., Testbed]
 
 
 def planned(targets: str, *faults: str) -> Plan:
@@ -41,9 +41,9 @@ def planned(targets: str, *faults: str) -> Plan:
 def start(run: RunDirectory) -> Iterator[Start]:
     with ExitStack() as stack:
 
-        def started(targets: str, *faults: str) -> Supervisor:
+        def started(targets: str, *faults: str) -> Testbed:
             tables = planned(targets, *faults).targets_to_start()
-            supervisor = stack.enter_context(Supervisor(run, tables, seed=1, say=print))
+            supervisor = stack.enter_context(Testbed(run, tables, seed=1, say=print))
             supervisor.start()
             return supervisor
 
@@ -66,7 +66,7 @@ def restart_of(name: str, cause: str = "SIGTERM") -> list[str]:
     return [f"{name} {event}" for event in (cause, "drained", "drained", "ready")]
 
 
-def completed(supervisor: Supervisor, text: str) -> FaultRecord:
+def completed(supervisor: Testbed, text: str) -> FaultRecord:
     record = supervisor.engine.inject_spec(parse_fault(f"{text} @0s"))
     deadline = time.monotonic() + 60
     while supervisor.engine.active():
@@ -76,7 +76,7 @@ def completed(supervisor: Supervisor, text: str) -> FaultRecord:
     return record
 
 
-def starts(supervisor: Supervisor) -> list[int]:
+def starts(supervisor: Testbed) -> list[int]:
     return [member.process.starts for member in supervisor.targets[0].members]
 
 
@@ -166,7 +166,7 @@ def test_workers_are_found_below_a_shell() -> None:
     assert workers_among(family) == workers_among(family[1:]) == [family[2]]
 
 
-def ping(supervisor: Supervisor, name: str, timeout_s: float) -> bool:
+def ping(supervisor: Testbed, name: str, timeout_s: float) -> bool:
     """Whether Redis answers at the address that this process, or the load, was given."""
     targets = supervisor.targets
     address = targets[0].address if name == "load" else candidates(targets, name)[0].process.command[-1]

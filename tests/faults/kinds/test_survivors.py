@@ -15,7 +15,7 @@ from swarmproof.faults.schedule import build_schedule
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.supervisor.plan.schema import parse_plan
-from swarmproof.supervisor.supervisor import Supervisor
+from swarmproof.supervisor.testbed import Testbed
 from swarmproof.systems.command.config import CommandTable
 from swarmproof.targets.network.linked_hosts import through_links
 from swarmproof.targets.runtime.sockets.ports import free_ports
@@ -24,9 +24,9 @@ from tests.support.processes import wait_until
 SERVER = f"{shlex.quote(sys.executable)} -m http.server --bind 127.0.0.1 {{port}}"
 
 
-def supervisor_of(folder: Path, command: str, **keys: object) -> Supervisor:
+def supervisor_of(folder: Path, command: str, **keys: object) -> Testbed:
     table = CommandTable(kind="command", name="web", command=command, cwd=str(folder), **keys)
-    return Supervisor(RunDirectory.create(folder, "test"), [table], seed=1, say=lambda text: None)
+    return Testbed(RunDirectory.create(folder, "test"), [table], seed=1, say=lambda text: None)
 
 
 @pytest.mark.further(keep=1)

@@ -12,7 +12,7 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.supervisor.plan.networks import choose_network
 from swarmproof.supervisor.plan.schema import parse_plan
 from swarmproof.supervisor.private_network import enter_if_chosen
-from swarmproof.supervisor.supervisor import Supervisor
+from swarmproof.supervisor.testbed import Testbed
 from tests.targets.network.hub_scenarios import Traffic, pending
 
 PLAN = """
@@ -66,7 +66,7 @@ def main(directory, *faults):
     choice = choose_network(plan)
     private = enter_if_chosen(plan, choice, print)
     run = RunDirectory.create(directory, "packets")
-    with Supervisor(run, choice.tables, seed=1, say=print, private=private) as supervisor:
+    with Testbed(run, choice.tables, seed=1, say=print, private=private) as supervisor:
         supervisor.start()
         hub = supervisor.targets[0].packet_network
         sockets = {name: Traffic(hub).bound(name, socket.SOCK_DGRAM) for name in (*hub.endpoints, hub.PROBES)}

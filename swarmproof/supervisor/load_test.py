@@ -1,4 +1,4 @@
-"""One test: follows Locust while it runs, injects the faults on schedule, runs the final reads and concludes."""
+"""The steps of one test on a started testbed, from the start of Locust to the exports. `run.supervise` orders them."""
 
 import time
 from collections.abc import Iterator, Sequence
@@ -51,6 +51,7 @@ from swarmproof.supervisor.launcher.remote_workers import RemoteJob
 from swarmproof.supervisor.launcher.scenarios import is_built_in
 from swarmproof.supervisor.live import LiveProgress
 from swarmproof.supervisor.load import describe_load
+from swarmproof.supervisor.performance_report import print_performance_report
 from swarmproof.supervisor.phases.watch import PhaseWatch
 from swarmproof.supervisor.reads.read_back import print_cleanup, print_preflight
 from swarmproof.supervisor.reads.read_phase import ReadPhase
@@ -64,7 +65,7 @@ from swarmproof.supervisor.run_facts import (
     stored_plan_text,
     targets_at_end,
 )
-from swarmproof.supervisor.supervisor import Supervisor
+from swarmproof.supervisor.testbed import Testbed
 from swarmproof.supervisor.watch.hops.watch import layout_of
 from swarmproof.supervisor.watch.leadership import LeadershipLog
 from swarmproof.supervisor.watch.traffic_watch import watch_if_needed
@@ -81,14 +82,16 @@ FIRST_PROGRESS_WITHIN_S = 90.0
 OVERTIME_S = 60.0
 OVERTIME_SHARE = 0.05
 
+type ProgressLine = dict[str, Any]
 
-class Session:
-    """One test on started targets. Call `load`, `settle`, `conclude` and `export` in this order."""
+
+class LoadTest:
+    """One test on started targets. `supervise` shows the order of its steps."""
 
     def __init__(
         self,
         request: RunRequest,
-        supervisor: Supervisor,
+        testbed: Testbed,
         schedule: Sequence[ScheduledFault],
         scenario: Path,
         printer: Printer,
@@ -98,26 +101,25 @@ class Session:
         self._pods = pods
         self._request = request
         self._plan = request.plan
-        self._supervisor = supervisor
+        self._testbed = testbed
         self._schedule = schedule
         self._printer = printer
-        self._create_run_json(supervisor.run)
-        load = replace(describe_load(request, scenario, supervisor.targets), pods=pods)
-        self._fleet = LocustFleet(
-            supervisor.run, load, supervisor.guard, printer.say, has_services=bool(supervisor.targets)
-        )
-        self._open(supervisor.run)
-        self.final_metrics = FinalMetrics(supervisor.run, printer, supervisor.private)
+        self._create_run_json(testbed.run)
+        load = replace(describe_load(request, scenario, testbed.targets), pods=pods)
+        self._fleet = LocustFleet(testbed.run, load, testbed.guard, printer.say, has_services=bool(testbed.targets))
+        self._open(testbed.run)
+        self.final_metrics = FinalMetrics(testbed.run, printer, testbed.private)
         self._has_seen_ctrl_c = self._has_told_ignored = False
-        self._watching = ExitStack()  # the traffic, from `load` to the end of `settle`
+        self._watching = ExitStack()  # the traffic, from the load to the end of the final reads
+        self._showing = ExitStack()  # the live progress, during the load
         may_stray = not is_built_in(scenario) or self._plan.load.host is not None or request.launch.may_omit_classes
         hosts, graph = [*load.hosts.values(), *load.targets[:1]], request.resolved.services.graph
-        layout = layout_of(supervisor.targets, graph.dependencies, [*hosts, *load.env.values()])
-        self._traffic = watch_if_needed(supervisor, self._fleet.processes, may_stray=may_stray, layout=layout)
+        layout = layout_of(testbed.targets, graph.dependencies, [*hosts, *load.env.values()])
+        self._traffic = watch_if_needed(testbed, self._fleet.processes, may_stray=may_stray, layout=layout)
 
     def _create_run_json(self, run: RunDirectory) -> None:
         request = self._request
-        facts = facts_at_start(request.name, self._plan, request.text, self._schedule, self._supervisor.targets)
+        facts = facts_at_start(request.name, self._plan, request.text, self._schedule, self._testbed.targets)
         origin = Origin.from_json(origin_of(request.file, request.beside, request.launch))
         info = RunInfo.from_json(facts) | RunInfo(origin=origin, invocation=invocation_of(request))
         if request.election_within_s is not None:
@@ -133,41 +135,34 @@ class Session:
         """Set up the state of one test."""
         self._run = run
         self._reader = ProgressReader(run)
-        self._leadership = LeadershipLog(run, self._supervisor.clusters)
-        self._read_phase = ReadPhase(run, self._supervisor, self._fleet, self._request.launch.stop_timeout_s)
+        self._leadership = LeadershipLog(run, self._testbed.clusters)
+        self._read_phase = ReadPhase(run, self._testbed, self._fleet, self._request.launch.stop_timeout_s)
         self._phases: PhaseWatch | None = None  # from the start of the load
+        self._first_lines: Sequence[ProgressLine] = ()  # read by `await_load`, and left to `follow_load`
         self._problems: list[str] = []
         self._interrupted = self._is_exported = False
         self.contents = Contents(run)
         self._latency_loader = LatencyLoader()
 
-    def load(self) -> None:
-        """Run the load to its end, with the faults on schedule. Locust then waits for the final reads."""
-        self._watching.enter_context(self._traffic or nullcontext())
-        self._run_locust()
-        self.final_metrics.take_over()
+    def print_performance_report(self) -> None:
+        print_performance_report(self._run, self._printer)
 
     def _save_traffic(self) -> None:
         if self._traffic:
             with self._writing(TRAFFIC_JSON):
                 self._traffic.save(self._run)
 
-    def _run_locust(self) -> None:
+    @contextmanager
+    def loading(self) -> Iterator[None]:
+        """Surround the steps of the load. The first Ctrl-C or a harness error ends them early, and the test goes on."""
         fleet = self._fleet
+        self._watching.enter_context(self._traffic or nullcontext())
         try:
-            fleet.start()
-            preload_conclusion(lambda: not (fleet.finished.is_set() or read_run_info(self._run).load.start_ns))
-            if fleet.web_address:
-                self._printer.say(f"web UI at {fleet.web_address}; start the load there, and press Ctrl-C here to exit")
-            printer = Printer(quiet=True) if self._request.only_summary else self._printer
-            clusters, active = self._supervisor.clusters, self._supervisor.engine.active
-            upcoming = [(fault.due_s, fault.spec.what) for fault in self._schedule]
-            length_s = min(filter(None, (self._plan.load.run_time, self._request.resolved.stages_s)), default=None)
-            with LiveProgress(printer, clusters, length_s, active=active, upcoming=upcoming) as live:
-                self._follow(live)
+            with self._showing:
+                yield
         except KeyboardInterrupt as interrupt:
             is_early = self._request.launch.is_main_job or fleet.setups().is_running
-            if is_early and not ProgressReader(self._supervisor.run).read_new():
+            if is_early and not ProgressReader(self._testbed.run).read_new():
                 self._printer.say("stopped before any load: there is nothing to check")
                 self._read_phase.abandon()
                 self._read_phase.release_locust()
@@ -175,7 +170,7 @@ class Session:
                 raise
             is_over = self._read_phase.is_ready or (self._phases and self._phases.has_ended_load)
             self._interrupted |= not is_over
-            if fleet.web_address and (self._supervisor.stage == "judged" or not self._supervisor.progress):
+            if fleet.web_address and (self._testbed.stage == "judged" or not self._testbed.progress):
                 self._announce(interrupt, "no test is running, so the web UI stops", has_verdict=False)
             elif is_over:
                 self._announce(interrupt, "finishing the final reads")
@@ -183,7 +178,7 @@ class Session:
                 is_endless = self._phases and not self._phases.ends_by_itself
                 self._announce(interrupt, "ending the load" if is_endless else "ending the load early")
             if self._request.launch.is_main_job:
-                finish_failover(self._supervisor, self._run)
+                finish_failover(self._testbed, self._run)
             self._read_phase.end_load()
         except HarnessFailed as error:
             self._problems.append(str(error))
@@ -193,6 +188,61 @@ class Session:
                 raise
             self._problems.append(OUT_OF_MEMORY)  # what was seen until then is judged
             self._read_phase.end_load()
+        self.final_metrics.take_over()
+
+    def start_load(self) -> None:
+        """Start Locust. Its processes run `load.process.locust_with_records`."""
+        fleet = self._fleet
+        fleet.start()
+        preload_conclusion(lambda: not (fleet.finished.is_set() or read_run_info(self._run).load.start_ns))
+        if fleet.web_address:
+            self._printer.say(f"web UI at {fleet.web_address}; start the load there, and press Ctrl-C here to exit")
+        printer = Printer(quiet=True) if self._request.only_summary else self._printer
+        clusters, active = self._testbed.clusters, self._testbed.engine.active
+        upcoming = [(fault.due_s, fault.spec.what) for fault in self._schedule]
+        length_s = min(filter(None, (self._plan.load.run_time, self._request.resolved.stages_s)), default=None)
+        live = LiveProgress(printer, clusters, length_s, active=active, upcoming=upcoming)
+        self._live = self._showing.enter_context(live)
+        self._waiting_since_s = time.monotonic()
+
+    def await_load(self) -> bool:
+        """Wait for Locust's first line of progress, and return whether a load has begun that is yet to be followed."""
+        if self._phases:  # there is only one
+            return False
+        while self._locust_is_running():
+            if self._look_for_load():
+                return True
+            self._check_targets()
+            if self._read_phase.is_ready:
+                break
+            if self._request.launch.expect_workers or self._fleet.setups().is_running:
+                self._waiting_since_s = time.monotonic()  # setups, and whoever starts the workers, may take any time
+            if time.monotonic() - self._waiting_since_s > FIRST_PROGRESS_WITHIN_S:
+                raise HarnessFailed(
+                    f"Locust sent no load within {FIRST_PROGRESS_WITHIN_S:g} s; see {self._fleet.commander.log_path}"
+                )
+        if not self._reader.read_new():  # a short run may end between two polls
+            self._fail_without_load()
+        return False
+
+    def start_faults(self) -> None:
+        """Give the schedule to the fault engine, whose threads inject each fault when it is due."""
+        engine, phases = self._testbed.engine, self._phases
+        assert phases is not None
+        engine.hold = lambda: self._read_phase.why_faults_wait() or phases.why_faults_wait()
+        engine.begin(self._schedule, self._start_ns)
+
+    def follow_load(self) -> None:
+        """Show the progress until the load has ended. Locust then waits for the final reads."""
+        watch = self._read_phase.watch()
+        for lines in self._polls():
+            self._take_progress(lines)
+            self._check_targets()
+            if self._read_phase.is_ready:
+                return
+            if watch.is_stalled() and self._is_overdue():
+                log = self._fleet.commander.log_path
+                raise HarnessFailed(f"Locust did not exit after the run time, and {watch.describe_stall()}; see {log}")
 
     def _announce(self, interrupt: KeyboardInterrupt, doing: str, *, has_verdict: bool = True) -> None:
         self._has_seen_ctrl_c = True
@@ -202,8 +252,8 @@ class Session:
             cause, then = "Ctrl-C", "press it again to exit without a verdict"
         self._printer.say(f"{cause}: {doing}; {then}" if has_verdict else f"{cause}: {doing}")
 
-    def settle(self) -> None:
-        """Heal the faults, run the final reads, and stop Locust and the targets."""
+    def run_final_reads(self) -> None:
+        """Heal the faults and run the final reads. A first Ctrl-C lets them finish."""
         with self._watching:
             try:
                 self.read_back()
@@ -212,6 +262,9 @@ class Session:
                     raise
                 self._announce(interrupt, "finishing the final reads")
                 self.read_back()
+
+    def stop(self) -> None:
+        """Stop Locust and the targets, and record how the test ended."""
         self.ask_prometheus()
         self._stop()
         self.note_end()
@@ -243,13 +296,13 @@ class Session:
             self._add_problem(problem)
         if self._pods:
             self._pods.close()
-        self._supervisor.stop_targets()
-        for problem in filter(None, (target.not_restored() for target in self._supervisor.targets)):
+        self._testbed.stop_targets()
+        for problem in filter(None, (target.not_restored() for target in self._testbed.targets)):
             self._add_problem(problem)
 
     def tell_settings(self) -> None:
         """Print the settings from Locust's configuration files and variables that apply, and those that do not."""
-        print_preflight(self._run, self._printer, self._supervisor.clusters)
+        print_preflight(self._run, self._printer, self._testbed.clusters)
         for warning in self._fleet.option_warnings():
             self._printer.warn(warning)
         if applied := LocustSettings.from_json(self._fleet.settings()).applied:
@@ -287,36 +340,36 @@ class Session:
     def read_back(self, *, keeps_locust: bool = False) -> None:
         """Heal the faults and run the final reads. With `keeps_locust`, the web UI stays for another test."""
         self._reads: dict[str, Any] = {}
-        supervisor = self._supervisor
-        supervisor.phase = CurrentPhase()
-        supervisor.service_watch.end_load()
+        testbed = self._testbed
+        testbed.phase = CurrentPhase()
+        testbed.service_watch.end_load()
         with self._writing("the final reads"):
             # Reads at every node would look like load, so the traffic is saved before them.
             self._reads = self._read_phase.run(self._save_traffic, keeps_locust=keeps_locust)
         self._read_phase.release_locust()
         self._read_phase.wait_for_setups()
-        within_s = 0.0 if self._interrupted or self._problems else supervisor.deadline().within_s
-        supervisor.service_watch.check_all(self._read_phase.nodes_not_back, supervisor.last_healed_ns, within_s)
+        within_s = 0.0 if self._interrupted or self._problems else testbed.deadline().within_s
+        testbed.service_watch.check_all(self._read_phase.nodes_not_back, testbed.last_healed_ns, within_s)
         self._note_absences()
-        self._lost_disks = lost_disks([member for target in self._supervisor.targets for member in target.members])
+        self._lost_disks = lost_disks([member for target in self._testbed.targets for member in target.members])
         print_cleanup(self._run, self._printer)
 
     def note_end(self) -> None:
         """Add to run.json how the test ended: its time, final reads, unexpected exits and harness errors."""
         lost = [Observation(FAILED_HARNESS, "disk", sentence) for sentence in self._lost_disks]
-        for observation in (*self._supervisor.service_watch.observations(), *lost):
+        for observation in (*self._testbed.service_watch.observations(), *lost):
             append_observation(self._run, observation)
-        deaths = [sentence for _, sentence in self._supervisor.deaths]
-        deaths += self._supervisor.service_watch.restarts_by_platform()
+        deaths = [sentence for _, sentence in self._testbed.deaths]
+        deaths += self._testbed.service_watch.restarts_by_platform()
         ending = RunInfo(
             end_ns=time.monotonic_ns(),
             end_time=time.time(),
             interrupted=self._interrupted,
-            targets=targets_at_end(self._targets_at_start, self._supervisor.targets),
-            limits=[*limits(self._schedule, self._supervisor.targets), *self._supervisor.service_watch.not_checked()],
+            targets=targets_at_end(self._targets_at_start, self._testbed.targets),
+            limits=[*limits(self._schedule, self._testbed.targets), *self._testbed.service_watch.not_checked()],
             final_reads={name: FinalRead.from_json(one) for name, one in self._reads.items()},
             unexpected_deaths=[*deaths, *(one for one in self._lost_disks if one not in deaths)],
-            actions=[Action(at_ns=at_ns, what=sentence) for at_ns, sentence in self._supervisor.actions],
+            actions=[Action(at_ns=at_ns, what=sentence) for at_ns, sentence in self._testbed.actions],
             harness_problems=self._problems,
             locust_settings=LocustSettings.from_json(self._fleet.settings()),
         )
@@ -357,32 +410,12 @@ class Session:
         if not self._is_exported and (warning := missing_exports_warning(self._run)):
             self._printer.warn(warning)
 
-    def _follow(self, live: LiveProgress) -> None:
-        began = time.monotonic()
+    def _is_overdue(self) -> bool:
+        assert self._phases is not None
+        run_time_s = self._plan.load.run_time or self._phases.length_s
+        waited_s = time.monotonic() - self._waiting_since_s - self._phases.profile.stop_timeout_s
         overtime_s = OVERTIME_S + FIRST_PROGRESS_WITHIN_S + self._request.launch.stop_timeout_s
-        watch = self._read_phase.watch()
-        while self._locust_is_running():
-            self._read_progress(live)
-            self._check_targets()
-            if self._read_phase.is_ready:
-                break
-            if not self._supervisor.progress and (
-                self._request.launch.expect_workers or self._fleet.setups().is_running
-            ):
-                began = time.monotonic()  # setups, and the user who starts the workers, may take any time
-            waited_s = time.monotonic() - began
-            if not self._supervisor.progress and waited_s > FIRST_PROGRESS_WITHIN_S:
-                raise HarnessFailed(
-                    f"Locust sent no load within {FIRST_PROGRESS_WITHIN_S:g} s; see {self._fleet.commander.log_path}"
-                )
-            run_time_s = self._plan.load.run_time or (self._phases.length_s if self._phases else None)
-            waited_s -= self._phases.profile.stop_timeout_s if self._phases else 0.0
-            is_overdue = run_time_s is not None and waited_s > run_time_s * (1 + OVERTIME_SHARE) + overtime_s
-            if watch.is_stalled() and is_overdue:
-                log = self._fleet.commander.log_path
-                raise HarnessFailed(f"Locust did not exit after the run time, and {watch.describe_stall()}; see {log}")
-        if not self._supervisor.progress and not self._reader.read_new():  # a short run may end between two polls
-            self._fail_without_load()
+        return run_time_s is not None and waited_s > run_time_s * (1 + OVERTIME_SHARE) + overtime_s
 
     def _locust_is_running(self) -> bool:
         """Wait for one polling interval, and show Locust's output."""
@@ -392,43 +425,59 @@ class Session:
             self._tell_ignored_settings()
         if self._traffic:
             self._traffic.note_setups(self._fleet.setups().start_ns)
-        if is_running and self._supervisor.ended.is_set():
+        if is_running and self._testbed.ended.is_set():
             raise Interrupted("swarmproof down")
         return is_running
 
-    def _read_progress(self, live: LiveProgress) -> None:
+    def _read_progress(self) -> Sequence[ProgressLine]:
         self._leadership.look(time.monotonic_ns())
         self._note_absences()
-        for line in (lines := self._reader.read_new()):
-            if not self._supervisor.progress:
-                self._begin(int(line.get("start_ns", line["at_ns"])))
-                if self._phases and self._phases.profile.has_load_or_iterations:
-                    live.set_length(self._phases.length_s)
-            self._supervisor.progress, self._progress_at = line, time.monotonic()
+        return self._reader.read_new()
+
+    def _look_for_load(self) -> bool:
+        """Return whether the first line of progress has come. If so, begin to watch the load."""
+        lines = self._first_lines = self._read_progress()
+        if lines:
+            self._begin(int(lines[0].get("start_ns", lines[0]["at_ns"])))
+        else:
+            self._take_progress(())
+        return bool(lines)
+
+    def _polls(self) -> Iterator[Sequence[ProgressLine]]:
+        """Yield the new lines of progress after each polling interval, from the first ones until Locust exits."""
+        yield self._first_lines
+        while self._locust_is_running():
+            yield self._read_progress()
+
+    def _take_progress(self, lines: Sequence[ProgressLine]) -> None:
+        live = self._live
+        if lines:
+            self._testbed.progress, self._progress_at = lines[-1], time.monotonic()
         if self._phases:  # the schedule has begun
             self._read_phase.heal_after_load()
         if self._phases and not self._read_phase.has_load_ended:
             self._phases.look(has_progress=bool(lines))
-            live.phase = self._supervisor.phase
+            live.phase = self._testbed.phase
         for line in lines[-1:]:
             live.show(line)
         self._read_phase.poll()
         live.refresh()
 
     def _note_absences(self) -> None:
-        if self._supervisor.service_watch.update_absences():
-            self.note(RunInfo(absences=self._supervisor.service_watch.absences).to_json())
+        if self._testbed.service_watch.update_absences():
+            self.note(RunInfo(absences=self._testbed.service_watch.absences).to_json())
 
     def _begin(self, start_ns: int) -> None:
+        self._start_ns = start_ns
         self.tell_settings()
-        self._supervisor.service_watch.start(start_ns, self._supervisor.follows_fault)
+        self._testbed.service_watch.start(start_ns, self._testbed.follows_fault)
         if self._traffic:
             self._traffic.note_load(self._run, start_ns)
-        phases = self._phases = PhaseWatch(self._run, self._supervisor, self._request.resolved, start_ns)
+        phases = self._phases = PhaseWatch(self._run, self._testbed, self._request.resolved, start_ns)
         if warning := self._request.resolved.why_users_are_ignored(phases.profile):
             self._printer.warn(warning)
-        self._supervisor.engine.hold = lambda: self._read_phase.why_faults_wait() or phases.why_faults_wait()
-        self._supervisor.engine.begin(self._schedule, start_ns)
+        if phases.profile.has_load_or_iterations:
+            self._live.set_length(phases.length_s)
 
     def _fail_without_load(self) -> NoReturn:
         if refusal := self._fleet.setups().failure or self._fleet.refusal() or read_run_info(self._run).start_problem:
@@ -439,10 +488,10 @@ class Session:
 
     def _check_targets(self) -> None:
         """Raise HarnessFailed if the network, or a server without replicas, is gone. A cluster may lose a node."""
-        if self._supervisor.private and (problem := self._supervisor.private.problem()):
+        if self._testbed.private and (problem := self._testbed.private.problem()):
             raise HarnessFailed(problem)
-        clusters = [target for target in self._supervisor.targets if len(target.members) > 1]
+        clusters = [target for target in self._testbed.targets if len(target.members) > 1]
         redundant = {member.process for target in clusters for member in target.members}
-        for child, sentence in self._supervisor.deaths:
-            if child not in redundant and self._supervisor.service_watch.ends_the_run(child):
+        for child, sentence in self._testbed.deaths:
+            if child not in redundant and self._testbed.service_watch.ends_the_run(child):
                 raise HarnessFailed(sentence)

@@ -1,7 +1,7 @@
-"""The supervisor starts and stops the targets, the fault engine and the control socket of one run directory.
+"""The testbed: the targets of one run directory, with their fault engine and the control socket.
 
-`swarmproof up` keeps one running; `swarmproof run` (run.py) applies a load to its targets. However it ends, `close` or
-its guard process stops every process that it started.
+`swarmproof up` keeps one running; the supervisor (run.py) applies a load to one. However it ends, `close` or its guard
+process stops every process that it started.
 """
 
 import os
@@ -57,11 +57,13 @@ def _membership(target: Target) -> dict[str, Any]:
     return {"service": target.name} if len(target.members) > 1 else {}
 
 
-class Supervisor(AbstractContextManager["Supervisor"]):
+class Testbed(AbstractContextManager["Testbed"]):
     """Runs a set of targets and injects faults into them. As a context manager, it stops everything on exit.
 
     `say` prints a line for the user, and is called from any thread. The targets' connection limits allow for `users`.
     """
+
+    __test__ = False  # pytest would collect it by its name
 
     def __init__(
         self,
@@ -137,8 +139,8 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         self.engine = self._new_engine(PROBE_KEY)
 
     @classmethod
-    def for_plan(cls, run: RunDirectory, resolved: ResolvedPlan, printer: Printer, users: int = 0) -> Supervisor:
-        """A supervisor for a plan's targets. If they get namespaces, this process enters a private network for good."""
+    def for_plan(cls, run: RunDirectory, resolved: ResolvedPlan, printer: Printer, users: int = 0) -> Testbed:
+        """A testbed for a plan's targets. If they get namespaces, this process enters a private network for good."""
         tables, plan = resolved.tables, resolved.plan
         private = enter_if_chosen(plan, resolved.network, printer.warn)
         folder, say = resolved.folder, printer.say

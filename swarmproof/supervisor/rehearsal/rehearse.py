@@ -25,6 +25,7 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.text.printer import Printer
 from swarmproof.supervisor.launcher.locust_process import LocustFleet
 from swarmproof.supervisor.load import describe_load
+from swarmproof.supervisor.load_test import FIRST_PROGRESS_WITHIN_S
 from swarmproof.supervisor.prometheus.phases import try_queries
 from swarmproof.supervisor.reads.read_back import describe, print_cleanup
 from swarmproof.supervisor.reads.read_phase import POLL_S, ReadPhase
@@ -33,8 +34,7 @@ from swarmproof.supervisor.rehearsal.target_evidence import describe_targets
 from swarmproof.supervisor.request import LoadRefused, RunRequest
 from swarmproof.supervisor.run import resolve, start_targets
 from swarmproof.supervisor.run_facts import facts_at_start
-from swarmproof.supervisor.session import FIRST_PROGRESS_WITHIN_S
-from swarmproof.supervisor.supervisor import Supervisor
+from swarmproof.supervisor.testbed import Testbed
 from swarmproof.supervisor.watch.traffic_watch import watch_if_needed
 from swarmproof.targets.runtime.ending import undisturbed
 from swarmproof.targets.runtime.errors import TargetError
@@ -73,19 +73,19 @@ def rehearse(request: RunRequest, options: TryOptions) -> bool:
     request = _without_load(request, is_verbose=options.is_verbose)
     resolved = resolve(request, Printer())
     folder = Path(tempfile.mkdtemp(prefix="swarmproof-try-")).resolve()
-    printer, supervisor = _Printer(folder), None
+    printer, testbed = _Printer(folder), None
     try:
-        supervisor = Supervisor.for_plan(RunDirectory.create(folder, request.name), resolved, printer)
-        supervisor.guard.protect(folder)
-        start_targets(request, supervisor)
-        output = _run_locust(request, options, supervisor, printer)
-        for node, _ in supervisor.deaths:
+        testbed = Testbed.for_plan(RunDirectory.create(folder, request.name), resolved, printer)
+        testbed.guard.protect(folder)
+        start_targets(request, testbed)
+        output = _run_locust(request, options, testbed, printer)
+        for node, _ in testbed.deaths:
             advice = f"; {STAY_IN_FOREGROUND}" if getattr(node, "went_to_background", False) else ""
             output.show(Step("", node.name, problems=[f"it died (see above){advice}"]))
-        _print_logs(supervisor, output.failed, printer)
+        _print_logs(testbed, output.failed, printer)
         if output.is_finished and not options.task:
             limits = [limit for limit in plan.limits if not query_named(limit, plan.queries)]
-            _print_unknown_names(limits, supervisor.run, printer)
+            _print_unknown_names(limits, testbed.run, printer)
         for outcome in () if options.task else try_queries(plan, request.beside):
             if isinstance(outcome, Step):
                 output.show(outcome)
@@ -96,8 +96,8 @@ def rehearse(request: RunRequest, options: TryOptions) -> bool:
         return False
     finally:
         with undisturbed():
-            if supervisor is not None:
-                supervisor.close()
+            if testbed is not None:
+                testbed.close()
             shutil.rmtree(folder, ignore_errors=True)
     tally = output.tally
     for line in (*tally.lines(options.repeat, run_time_s), *tally.summary()):
@@ -113,17 +113,17 @@ def _without_load(request: RunRequest, *, is_verbose: bool) -> RunRequest:
     return replace(request, plan=plan.model_copy(update=changes), launch=launch)
 
 
-def _run_locust(request: RunRequest, options: TryOptions, supervisor: Supervisor, printer: Printer) -> StepOutput:
-    run, commands = supervisor.run, supervisor.run.file("debugger")
+def _run_locust(request: RunRequest, options: TryOptions, testbed: Testbed, printer: Printer) -> StepOutput:
+    run, commands = testbed.run, testbed.run.file("debugger")
     write_run_info(
-        run, RunInfo.from_json(facts_at_start(request.name, request.plan, request.text, (), supervisor.targets))
+        run, RunInfo.from_json(facts_at_start(request.name, request.plan, request.text, (), testbed.targets))
     )
     job = partial(TryJob, commands_file=str(commands), **options._asdict())
-    load = describe_load(request, request.resolved.scenario, supervisor.targets)
-    fleet = LocustFleet(run, load, supervisor.guard, printer.say, job, has_services=bool(supervisor.targets))
-    reads = ReadPhase(run, supervisor, fleet)
+    load = describe_load(request, request.resolved.scenario, testbed.targets)
+    fleet = LocustFleet(run, load, testbed.guard, printer.say, job, has_services=bool(testbed.targets))
+    reads = ReadPhase(run, testbed, fleet)
     output = fleet.output = StepOutput(fleet.commander.log_path, commands, printer, is_verbose=options.is_verbose)
-    traffic = watch_if_needed(supervisor, fleet.processes, may_stray=True)
+    traffic = watch_if_needed(testbed, fleet.processes, may_stray=True)
     try:
         with traffic or nullcontext():
             if traffic:
@@ -167,13 +167,13 @@ def _follow(fleet: LocustFleet, reads: ReadPhase, output: StepOutput, task_timeo
     return ""
 
 
-def _print_logs(supervisor: Supervisor, failed: list[Step], printer: Printer) -> None:
+def _print_logs(testbed: Testbed, failed: list[Step], printer: Printer) -> None:
     """Print the end of the targets' logs, unless the replies explain all failures."""
     if are_logs_private():
         if failed:
             printer.say("the plan has private_logs, so bodies and logs are shown only with -v")
     else:
-        for text in describe_targets(supervisor.targets, failed, read_traffic(supervisor.run)):
+        for text in describe_targets(testbed.targets, failed, read_traffic(testbed.run)):
             printer.evidence(text)
 
 

@@ -14,11 +14,10 @@ from swarmproof.faults.scheduling.announcement import announce
 from swarmproof.records.junit_file import WorstTest
 from swarmproof.records.run.run_info import RunInfo, read_run_info
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
-from swarmproof.supervisor.live import LiveProgress
+from swarmproof.supervisor.load_test import LOOK_AGAIN_S, LoadTest
 from swarmproof.supervisor.performance_report import print_performance_report
 from swarmproof.supervisor.plan.schema import Plan
 from swarmproof.supervisor.run_facts import facts_at_start
-from swarmproof.supervisor.session import LOOK_AGAIN_S, Session
 
 #: Locust writes a line of progress every second during a test. After this long without one, the test has ended.
 SILENT_S: Final = 15.0
@@ -30,8 +29,8 @@ JUDGED_WITHIN_S: Final = 45.0
 OVER: Final = frozenset({"stopping", "stopped", "cleanup", "ready"})
 
 
-class WebSession(Session):
-    """A session for the web UI, in which the user can run several tests on the same targets."""
+class WebLoadTest(LoadTest):
+    """The tests of the web UI, of which the user can run several on the same targets."""
 
     def __init__(self, *arguments: Any, **named: Any) -> None:
         super().__init__(*arguments, **named)
@@ -39,8 +38,9 @@ class WebSession(Session):
         self._worst = WorstTest()
         self._reported: RunDirectory | None = None
         self._judged = threading.Event()  # while it is set, only `next_run` changes the test's state
-        self._supervisor.next_run = self.next_run
-        self._supervisor.planned_faults = self.planned_faults
+        self._has_open_test = True  # whether a test lacked its verdict when the load ended
+        self._testbed.next_run = self.next_run
+        self._testbed.planned_faults = self.planned_faults
 
     def planned_faults(self, run_time_s: float | None) -> list[str]:
         """Describe the faults that a test with this run time would get."""
@@ -54,19 +54,46 @@ class WebSession(Session):
         with self._lock:
             run = RunDirectory.create(self._request.root, self._request.name)
             self._create_run_json(run)
-            self._supervisor.begin_records(run)
+            self._testbed.begin_records(run)
             self._open(run)
-            self._supervisor.stage = "loading"
+            self._testbed.stage = "loading"
             self._judged.clear()
             return run
 
-    def settle(self) -> None:
-        """Run the final reads of a test that has no verdict yet, and stop the targets."""
-        if self._judged.is_set():
+    def await_load(self) -> bool:
+        """Wait until the user starts a test, and return False if Locust exits first."""
+        while self._locust_is_running():
+            if self._judged.is_set():
+                self.print_performance_report()
+            elif self._look_for_load():
+                return True
+            else:
+                self._check_targets()
+        if not self._testbed.progress and self._worst.run is None:
+            self._fail_without_load()
+        return False
+
+    def follow_load(self) -> None:
+        """Show the progress until the test has ended, and then give its verdict at once."""
+        for lines in self._polls():
+            self._take_progress(lines)
+            if self._testbed.progress.get("state") in OVER or time.monotonic() - self._progress_at > SILENT_S:
+                self._judge()
+                return
+            self._check_targets()
+
+    def run_final_reads(self) -> None:
+        """Run them only for a test that has no verdict yet."""
+        self._has_open_test = not self._judged.is_set()
+        if self._has_open_test:
+            super().run_final_reads()
+
+    def stop(self) -> None:
+        if self._has_open_test:
+            super().stop()
+        else:
             with self._watching:
                 self._stop()
-        else:
-            super().settle()
 
     def conclude(self) -> int:
         """Conclude the last test unless that is done, and return the exit code of the worst one."""
@@ -83,22 +110,8 @@ class WebSession(Session):
         if (run := self._run) is not self._reported and print_performance_report(run, self._printer):
             self._reported = run
 
-    def _follow(self, live: LiveProgress) -> None:
-        while self._locust_is_running():
-            if self._judged.is_set():
-                self.print_performance_report()
-                continue
-            self._read_progress(live)
-            progress = self._supervisor.progress
-            if progress and (progress.get("state") in OVER or time.monotonic() - self._progress_at > SILENT_S):
-                self._judge()
-            else:
-                self._check_targets()
-        if not self._supervisor.progress and self._worst.run is None:
-            self._fail_without_load()
-
     def _begin(self, start_ns: int) -> None:
-        self._supervisor.stage = "loading"
+        self._testbed.stage = "loading"
         if self._fits_schedule:
             self._fit_schedule(self._run)
         super()._begin(start_ns)
@@ -118,15 +131,15 @@ class WebSession(Session):
     def _fit_schedule(self, run: RunDirectory) -> None:
         """Schedule the faults for the run time that was entered in the start form."""
         self._plan, self._schedule = self._fitted(read_run_info(run).load.run_time_s or None)
-        facts = facts_at_start(self._request.name, self._plan, "", self._schedule, self._supervisor.targets)
+        facts = facts_at_start(self._request.name, self._plan, "", self._schedule, self._testbed.targets)
         info = RunInfo.from_json(facts)
         self.note(RunInfo(plan=info.plan, planned_faults=info.planned_faults, schedule=info.schedule).to_json())
 
     def _judge(self) -> None:
         """Heal, run the final reads and check one test. The web UI and the targets keep running."""
         self._printer.say("the test has ended: healing faults, running final reads, checking")
-        self._supervisor.stage = "settling"
-        self._supervisor.engine.end_load()
+        self._testbed.stage = "settling"
+        self._testbed.engine.end_load()
         info = self._await_written()
         self._interrupted = info.interrupted
         if unreachable := info.load.unreachable:
@@ -134,17 +147,17 @@ class WebSession(Session):
         self.read_back(keeps_locust=True)
         self.ask_prometheus()
         self.note_end()
-        self._supervisor.history.flush()
-        self._supervisor.sampler.stop()
-        self._supervisor.stage = "judging"
+        self._testbed.history.flush()
+        self._testbed.sampler.stop()
+        self._testbed.stage = "judging"
         self._worst.add(self._run, super().conclude())
         self._problems = []
-        self._supervisor.is_exporting = True
-        self._supervisor.stage = "judged"
+        self._testbed.is_exporting = True
+        self._testbed.stage = "judged"
         try:
             self.export()
         finally:
-            self._supervisor.is_exporting = False
+            self._testbed.is_exporting = False
             self._judged.set()
         self._printer.say(f"web UI still at {self._fleet.web_address}; start the next test there, or exit with Ctrl-C")
 
