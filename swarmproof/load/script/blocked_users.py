@@ -15,11 +15,11 @@ from typing import TYPE_CHECKING, Any, Final
 import gevent
 from locust.runners import Runner
 
-from swarmproof.core import script_objects
 from swarmproof.load.locust_adapter.frames import calls_tasks, is_in_on_start
 from swarmproof.load.locust_adapter.http_clients.in_flight import last_request_ns, waiting_greenlets
 from swarmproof.load.locust_adapter.users import WAITING, state_of
 from swarmproof.load.script.script_exceptions import is_ours, is_users
+from swarmproof.load.tracking import user_life
 from swarmproof.load.tracking.greenlet_state import greenlet_state
 from swarmproof.load.tracking.lineage import lineage
 from swarmproof.load.tracking.recorder import recorder
@@ -121,7 +121,7 @@ class BlockedUsers:
                 user, running = slot.visitor, slot.visitor.greenlet
         wait, greenlet_state(running).blocked_task = self._waits.pop(greenlet, None), None
         # Our own clients fire no event for a success; their pace knows when the last request ended.
-        ready_ns = 0 if slot and running is greenlet else script_objects.ready_ns(user)
+        ready_ns = 0 if slot and running is greenlet else user_life.ready_ns(user)
         reported_ns = max(state.reported_ns, ready_ns)
         is_waiting = state_of(user) == WAITING
         # Only with those, with Locust's HTTP clients and between visits is it known that nothing was sent.
