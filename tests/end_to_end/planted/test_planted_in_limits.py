@@ -12,11 +12,15 @@ from types import CodeType
 import pytest
 
 from swarmproof.core.exit_codes import EXIT_HARNESS
+from swarmproof.judge.case import Case
 from swarmproof.judge.checks.performance import doubts, thresholds
+from swarmproof.judge.checks.performance.default_limit.evaluation import evaluate_default
 from swarmproof.judge.checks.performance.doubts import hung_requests
 from swarmproof.judge.checks.performance.query_limits import evaluate_query
 from swarmproof.judge.checks.performance.query_periods import Period
+from swarmproof.judge.history import History
 from swarmproof.judge.limit_language.limits import read_limit, split_limit, split_limits
+from swarmproof.judge.questions import VALID
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.report.comparison.gate import KEPT, judge_changes, read_change
 from tests.end_to_end.planted.sweep import HERE, serving
@@ -100,6 +104,11 @@ def meets_recovery_limit():
     return row["holds"]
 
 
+def meets_default_limit():
+    case = Case(History([]), latency=with_a_waiting_user(), facts={"has_default_limit": True})
+    return thresholds.assess(case).verdict == VALID
+
+
 def meets_query_limit():
     answer, period = Fake(a=range(-25, 60, 5)).ask(), Period([(0, LENGTH_S)], 0, 0, LENGTH_S)
     return evaluate_query(read_limit(*split_limit("max{q} < 100")), "q", answer, period, LatencyStore()).holds
@@ -119,6 +128,7 @@ def steady():
 HEALTHY = {
     "times": (meets("p90{*} < 30s", with_a_waiting_user), {"decision", "flattered_times", "folded_names"}),
     "failures": (meets("fail_ratio < 1%", with_a_waiting_user), {"hung_requests", "readings"}),
+    "default": (meets_default_limit, {"evaluation", "uncovered", "hung_requests"}),
     "resends": (meets_resend_limit, {"resends", "resend_limit"}),
     "recovery": (meets_recovery_limit, {"recovery_bounds", "recovery_limit"}),
     "query": (meets_query_limit, {"api", "asking", "period", "scrape_queries", "scrapes", "promql", "query_limits"}),
@@ -149,13 +159,22 @@ class Reader(locust.FastHttpUser):
 
 @pytest.mark.extended
 @pytest.mark.parametrize("command", ["run", "locust"])
-@pytest.mark.parametrize("function", [None, doubts.decide, hung_requests.why_hung_requests_may_miss])
-def test_such_an_error_fails_a_healthy_run(tmp_path, command, function):
+@pytest.mark.parametrize(
+    ("limit", "function"),
+    [
+        ("fail_ratio < 1%", None),
+        ("fail_ratio < 1%", doubts.decide),
+        ("fail_ratio < 1%", hung_requests.why_hung_requests_may_miss),
+        ("max < 60s", None),  # this leaves the failures to the default limit
+        ("max < 60s", evaluate_default),
+    ],
+)
+def test_such_an_error_fails_a_healthy_run(tmp_path, command, limit, function):
     name = f"{function.__module__}:{function.__name__}:{function.__code__.co_firstlineno}" if function else "none"
     env = {"PLANTED": name, "PLANTED_CALLS": str(tmp_path / "calls"), "PYTHONPATH": f"{ROOT}:{HERE / 'hook'}"}
     (tmp_path / "script.py").write_text(SCRIPT)
     with serving(tmp_path) as address, RealRun(tmp_path, env=env) as run:
-        options = f"-Hhttp://{address}", "--tolerate=lag", "--threshold=fail_ratio < 1%"
+        options = f"-Hhttp://{address}", "--tolerate=lag", f"--threshold={limit}"
         run.start("script.py", *options, command=command, rate=None)
         wait_until(lambda: not run.main.running, "the end", CAP_S)
         assert run.main.popen.returncode == (EXIT_HARNESS if function else 0)
