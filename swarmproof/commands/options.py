@@ -1,11 +1,20 @@
 """Options that several commands have, and how commands print plain lines."""
 
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, Any
 
 import typer
 
+from swarmproof.load.options.table import OPTIONS
+
 RUNS = Path("runs")
+
+
+def load_option(name: str, minimum: int | None = None) -> Any:
+    """Return typer's declaration of a row of the load's options."""
+    option = OPTIONS[name]
+    assert option.run, f"{option.flag} is only passed on to Locust"
+    return typer.Option(option.flag, min=minimum, metavar=option.run.metavar, help=option.run.help)
 
 
 def _workers(text: str | None) -> int | str | None:
@@ -45,16 +54,8 @@ Kubernetes = Annotated[
     typer.Option(metavar="KEY=VALUE", help="Run the workers in Kubernetes: context=, namespace=, image=; repeatable."),
 ]
 Seed = Annotated[int | None, typer.Option(min=0, help="Random seed.")]
-Thresholds = Annotated[
-    list[str] | None,
-    typer.Option(
-        "--threshold", metavar="LIMIT", help='Such as "p99{envelope echo}<5ms", "fail_ratio over 9s<5% abort".'
-    ),
-]
-Tolerate = Annotated[
-    list[str] | None,
-    typer.Option(metavar="NAME", help='An expected observation, such as overload or "restarts{worker}"; repeatable.'),
-]
+Thresholds = Annotated[list[str] | None, load_option("threshold")]
+Tolerate = Annotated[list[str] | None, load_option("tolerate")]
 Prometheus = Annotated[
     str | None, typer.Option(metavar="URL", help="A server with Prometheus's query API, to ask after the load.")
 ]

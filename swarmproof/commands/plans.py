@@ -27,6 +27,7 @@ from swarmproof.commands.options import (
     Thresholds,
     Tolerate,
     Workers,
+    load_option,
     say,
 )
 from swarmproof.commands.search import repeat_run
@@ -78,20 +79,10 @@ def run(
         float | None, typer.Option("--spawn-rate", "-r", min=0.001, help="Users started per second; default all.")
     ] = None,
     run_time: Annotated[str | None, typer.Option("--run-time", "-t", metavar="TIME", help="30s, 1m30s, 1h.")] = None,
-    iterations: Annotated[
-        int | None, typer.Option(min=1, metavar="N", help="End after N tasks of all users together; -t is then a cap.")
-    ] = None,
+    iterations: Annotated[int | None, load_option("iterations", minimum=1)] = None,
     host: Host = None,
-    rate: Annotated[
-        str | None,
-        typer.Option(
-            metavar="RATE",
-            help='Open-loop requests or tasks: 2000/s, "0..5000 in 30s", "500 for 10s then 900".',
-        ),
-    ] = None,
-    arrivals: Annotated[
-        str | None, typer.Option(metavar="KIND", help="Open-loop arrivals: constant (default) or poisson.")
-    ] = None,
+    rate: Annotated[str | None, load_option("rate")] = None,
+    arrivals: Annotated[str | None, load_option("arrivals")] = None,
     workers: Workers = None,
     kubernetes: Kubernetes = None,
     expect_workers: Annotated[
@@ -110,17 +101,12 @@ def run(
     ] = None,
     thresholds: Thresholds = None,
     tolerate: Tolerate = None,
-    labels: Annotated[
-        list[str] | None,
-        typer.Option("--label", metavar="NAME=VALUE", help="Name the run, such as build=123; repeatable."),
-    ] = None,
+    labels: Annotated[list[str] | None, load_option("label")] = None,
     prometheus: Prometheus = None,
     prometheus_query: PrometheusQuery = None,
     prometheus_header: PrometheusHeader = None,
     prometheus_ca: PrometheusCa = None,
-    split_by: Annotated[
-        str | None, typer.Option(metavar="HEADER", help="Divide the times by this header of the replies.")
-    ] = None,
+    split_by: Annotated[str | None, load_option("split_by")] = None,
     claims: Claims = None,
     options: Options = None,
     repeat: Annotated[

@@ -9,6 +9,7 @@ import typer
 
 from swarmproof.commands.options import Host, Options, Prometheus, PrometheusCa, PrometheusHeader, PrometheusQuery
 from swarmproof.commands.plans import LAUNCH, OPENER, RunCommand
+from swarmproof.load.options.table import OPTIONS
 lazy from swarmproof.records.durations import parse_duration_s
 lazy from swarmproof.report.text.printer import Printer
 lazy from swarmproof.supervisor.api.execution import PLAN_ERRORS, request_for
@@ -26,7 +27,7 @@ _OF_LOAD: Final = (
 #: These are no different from what it does, and a command line of Locust implies them.
 _ONE_USER: Final = ("--users=1", "--spawn-rate=1")
 #: Those of swarmproof, which arrive as values of -o.
-_LOAD_OPTIONS: Final = ("rate", "arrivals", "iterations", "engine", "depth", "busy-poll", "threshold")
+_LOAD_OPTIONS: Final = frozenset(option.flag[2:] for option in OPTIONS.values() if option.is_ignored_by_try)
 
 
 @contextlib.contextmanager

@@ -9,8 +9,6 @@ from typing import Any, Final
 
 from swarmproof.records.run_directory import RunDirectory, write_atomically
 
-#: The default of `--metrics-wait`, which is enough for the common intervals of 15 and 30 s.
-WAIT_S: Final = 35.0
 #: A scraper is taken to be gone when it is this late, after missing one turn.
 _LATE_S: Final = 1.0
 _MAX_SCRAPERS: Final = 32
@@ -37,7 +35,7 @@ class Scraper:
 class Scrapers:
     """The scrapers of one port, by address and user agent. `wait_s` is the value of `--metrics-wait`."""
 
-    wait_s: float = WAIT_S
+    wait_s: float
     known: dict[str, Scraper] = field(default_factory=dict)
 
     def note(self, request: Mapping[str, Any], *, has_result: bool) -> None:

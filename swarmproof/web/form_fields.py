@@ -1,4 +1,4 @@
-"""The layout of the start form: which options come first, and their groups, labels and help. page.form.js draws it."""
+"""Describes the start form: the fields of `load.options.table` and of the script, by group. page.form.js draws it."""
 
 import argparse
 import functools
@@ -9,107 +9,24 @@ from locust.argument_parser import get_parser
 from locust.env import Environment
 
 from swarmproof.load.locust_adapter.environment.parts import available_classes, options_of, web_ui_of
+from swarmproof.load.options.option import FormGroup
 from swarmproof.load.options.own import is_own_name, is_planned
 from swarmproof.load.options.profiles import load_options
+from swarmproof.load.options.table import FORM_FIELDS, form_field
 from swarmproof.records.loads.load import LoadError
 from swarmproof.records.loads.profile import LoadProfile
 from swarmproof.records.loads.resolution import LoadOptions, declared_class, resolve
 from swarmproof.records.loads.wording import describe_classes
 from swarmproof.web.form_values import texts_of
 
-FIRST: Final = "first"
+FIRST: Final = FormGroup.FIRST.value
 SCRIPT: Final = "script"
-#: For the options of plugins.
-OTHER: Final = "Other"
-
-#: Group -> option -> label, in the order of the form. A test has only the options of its user classes.
-GROUPS: Final = {
-    FIRST: {"rate": "Rate (per second)", "threshold": "Thresholds", "workload": "Workload"},
-    "Requests": {
-        "timeout": "Reply timeout",
-        "connect_deadline": "Connection deadline",
-        "payload_bytes": "Payload size",
-        "depth": "Requests in flight",
-        "breaker": "Circuit breaker",
-        "breaker_reset": "Circuit breaker reset",
-        "tls_ca": "CA certificate",
-        "patience": "Idle disconnect limit",
-    },
-    "Arrivals at a rate": {
-        "arrivals": "Spacing",
-        "rate_counts": "What the rate counts",
-        "max_lateness": "Maximum lateness",
-        "arrivals_seed": "Random seed",
-    },
-    "Counted work": {"iterations": "Tasks to run"},
-    "Store": {
-        "kv_host": "Raft cluster address",
-        "mix": "Mix of operations",
-        "keys": "Number of keys",
-        "keys_per_client": "Keys per user",
-        "reads": "Where to read",
-        "stale_reads": "Stale reads (%)",
-        "read_back": "Keys read after a failover",
-        "catch_up": "Wait in the final reads",
-        "patient": "Users without a timeout (%)",
-        "isolation": "Isolation level",
-        "updates": "Update method",
-        "wait_replicas": "Replicas to wait for",
-        "sentinels": "Sentinels",
-        "quorum_queues": "Quorum queues",
-        "sync_reads": "Sync before reads",
-        "keep_data": "Keep the data",
-        "no_preflight": "Skip the cluster check",
-    },
-    "WebSocket": {
-        "echo_host": "Echo server address",
-        "rpc_host": "RPC server address",
-        "message": "Message type",
-        "dialect": "RPC dialect",
-        "headers": "Handshake headers",
-        "subprotocols": "Subprotocols",
-        "keepalive": "Ping interval",
-        "max_message_bytes": "Largest message (bytes)",
-        "compression": "Compression",
-        "alone": "Only client of the server",
-    },
-    "Envelope protocol": {
-        "envelope_host": "Envelope server address",
-        "codec": "Codec",
-        "byte_order": "Byte order of the header",
-        "frame_byte_order": "Byte order of the length",
-        "field_bytes": "Field widths",
-        "exact_echo": "Exact echo",
-    },
-    "F00D protocol": {
-        "f00d_host": "Device address",
-        "ack": "Acknowledgement",
-        "f00d_connections": "Connections",
-        "attempts": "Attempts per packet",
-        "f00d_connect_timeout": "Connection timeout",
-        "f00d_timeout": "Acknowledgement timeout",
-        "f00d_retry_delay": "Retry delay",
-        "f00d_retry_jitter": "Retry jitter",
-        "f00d_metrics_port": "Metrics port",
-    },
-    "Load generator": {
-        "engine": "Fast engine",
-        "fast_requests": "Fast HttpUser requests",
-        "busy_poll": "Busy polling",
-        "split_by": "Split times by header",
-        "receive_times": "Reply timestamps",
-    },
-}
-_PLACES: Final = {name: (group, label) for group, labels in GROUPS.items() for name, label in labels.items()}
+_ORDER: Final = {name: (field.rank, row) for row, (name, field) in enumerate(FORM_FIELDS.items())}
+_LAST: Final = (0, len(_ORDER))
 
 #: These apply only to classes without a `Load`.
 _OF_COMMON_CLASSES: Final = ("rate", "iterations")
 
-#: The command line's help for these is about flags, quoting and exit codes.
-_HELP: Final = {
-    "rate": "Requests or tasks of these users, such as “50” or “0..500 in 30s”. If empty, the users set the pace.",
-    "threshold": "Limits that the test must meet, such as “p99 < 200ms; fail_ratio < 0.01”.",
-}
 #: The field shows the value, and a script's default may be a secret.
 _OWN_DEFAULT: Final = re.compile(r" \(default: (?!.*\(default: ).*\)$")
 _SCRIPT_DEFAULT: Final = re.compile(r" *[(\[][^()\[\]]*%\(default\)[a-z][)\]]")
@@ -120,11 +37,10 @@ def describe_form(environment: Environment) -> dict[str, Any]:
     web_ui, options = web_ui_of(environment), options_of(environment)
     web_ui.update_template_args()
     shown = web_ui.template_args["extra_options"]
-    order = {name: place for place, name in enumerate(_PLACES)}
-    groups: dict[str, list[dict[str, Any]]] = {title: [] for title in (*GROUPS, SCRIPT, OTHER)}
+    groups: dict[str, list[dict[str, Any]]] = {title: [] for title in (*map(str, FormGroup), SCRIPT)}
     profile = declared_profile(environment)
     has_only_loads = bool(profile) and not profile.common
-    for name in sorted(shown, key=lambda name: order.get(_own(options, name), len(order))):
+    for name in sorted(shown, key=lambda name: _ORDER.get(_own(options, name), _LAST)):
         if has_only_loads and _own(options, name) in _OF_COMMON_CLASSES and not shown[name]["default_value"]:
             continue
         group = FIRST if shown[name]["is_required"] else _place(options, name)[0]
@@ -194,7 +110,9 @@ def _own(options: Any, name: str) -> str:
 
 def _place(options: Any, name: str) -> tuple[str, str]:
     own = _own(options, name)
-    return _PLACES.get(own) or (OTHER if own else SCRIPT, _capitalized(name.replace("_", " ")))
+    if field := FORM_FIELDS.get(own):
+        return field.group.value, field.label
+    return FormGroup.OTHER.value if own else SCRIPT, _capitalized(name.replace("_", " "))
 
 
 def _field(options: Any, name: str, option: dict[str, Any]) -> dict[str, Any]:
@@ -205,7 +123,7 @@ def _field(options: Any, name: str, option: dict[str, Any]) -> dict[str, Any]:
         "name": name,
         "label": label_of(options, name),
         "flag": max(action.option_strings if action else (), key=len, default=""),
-        "help": _HELP.get(own) or _capitalized(text),
+        "help": form_field(own).help or _capitalized(text),
         "value": value if value is None or isinstance(value, bool) else texts_of(value),
         "choices": texts_of(list(option["choices"] or ())),
         "is_editable": not own,

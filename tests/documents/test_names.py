@@ -12,6 +12,7 @@ import pytest
 import typer.main
 
 from swarmproof.commands.cli import app
+from swarmproof.load.options.table import OPTIONS
 from swarmproof.supervisor.plan.built_in import built_in_plans
 from swarmproof.targets.stores.systems import SYSTEMS
 from tests.documents.commands import DOCUMENTS, all_commands
@@ -50,20 +51,13 @@ def known_options() -> frozenset[str]:
             gather(child)
 
     gather(typer.main.get_command(app))
+    found.update(option.flag for option in OPTIONS.values())
     found.update(f"--{option.name.replace('_', '-')}" for system in SYSTEMS.values() for option in system.options)
     for room in ("servers", "users", "swarmproof", "swarmproof/load", "benchmarks", "locustfiles", "scripts", "tests"):
         for source in (ROOT / room).rglob("*.py"):
             text = source.read_text(encoding="utf-8")
             found.update(re.findall(r"""["'](--[a-z][a-z0-9-]+)["' =]""", text))
             found.update(f"--{name}-host" for name in re.findall(r'offer_host\("(\w+)"', text))
-            if room in (
-                "users",
-                "swarmproof/load",
-            ):  # options.offer("payload_bytes"), and the table
-                found.update(
-                    "--" + name.replace("_", "-")
-                    for name in re.findall(r'(?:OPTIONS\[)?"([a-z][a-z0-9_]+)"(?:\] =|:) \{', text)
-                )
     scripts = "".join(script.read_text(encoding="utf-8") for script in (ROOT / "scripts").glob("*.sh"))
     found.update(re.findall(r"--[a-z][a-z-]+", scripts))
     # Locust's parser, asked in a process of its own: importing it for real would patch this one.

@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.records.scrapers import WAIT_S, Scrapers
+from swarmproof.load.options.timeouts import METRICS_WAIT_S
+from swarmproof.records.scrapers import Scrapers
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.supervisor.prometheus.programs import prometheus, query
 from tests.support.processes import wait_until
@@ -114,19 +115,19 @@ def test_a_scraper_that_stays_away_does_not_hold_the_run(tmp_path: Path, site: S
 
 
 def test_a_scraper_whose_turn_comes_after_the_limit_is_not_awaited() -> None:
-    scrapers, said, warned = Scrapers(), [], []
+    scrapers, said, warned = Scrapers(METRICS_WAIT_S), [], []
     scrapers.note({}, has_result=False)
     (scraper,) = scrapers.known.values()
-    scraper.last_s -= 2 * WAIT_S
+    scraper.last_s -= 2 * METRICS_WAIT_S
     scrapers.note({}, has_result=False)
     began_s = time.monotonic()
     scrapers.wait(said.append, warned.append)
     assert (len(said), len(warned)) == (0, 1)
-    assert time.monotonic() - began_s < WAIT_S / 2
+    assert time.monotonic() - began_s < METRICS_WAIT_S / 2
 
 
 def test_one_scraper_with_the_result_does_not_end_the_wait_for_another() -> None:
-    scrapers = Scrapers()
+    scrapers = Scrapers(METRICS_WAIT_S)
     for address, has_result in (("a", False), ("b", False), ("a", True)):
         scrapers.note({"REMOTE_ADDR": address, "HTTP_X_PROMETHEUS_SCRAPE_TIMEOUT_SECONDS": "1"}, has_result=has_result)
     assert len(scrapers.awaited()) == 1

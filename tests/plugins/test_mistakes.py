@@ -127,6 +127,14 @@ def test_an_option_that_exists_already_is_refused_for_its_own_system_only(tmp_pa
 
 
 @pytest.mark.extended
+def test_a_system_may_name_an_option_like_one_of_another_protocol(tmp_path):
+    edit = ("schemes=(", 'options=(StoreOption("compression", "lz4", ""),), schemes=(')
+    env = os.environ | register(save(tmp_path, edit, ("Store, System", "Store, StoreOption, System")))
+    program = "from swarmproof.load.options import *; print(option_conflict('notebook'), value(None, 'compression'))"
+    assert subprocess.check_output([sys.executable, "-c", program], env=env, text=True).split() == ["lz4"]
+
+
+@pytest.mark.extended
 def test_exceptions_of_a_fault_and_a_checker_make_the_run_unknown(tmp_path):
     edits = [(HEAL, HEAL + "        self.undo(injection); {}[1]\n    def undo(self, injection):\n")]
     assert run(tmp_path, [*edits, (CHECK, CHECK + "        1 / 0\n")], *FAULT, *NOTES).returncode == 2

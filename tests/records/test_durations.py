@@ -5,9 +5,9 @@ from collections.abc import Callable
 import pytest
 
 from swarmproof.judge.limit_language.limits import parse, read_limit
+from swarmproof.load.options.checks import parse_interval_s
 from swarmproof.records.periods import parse_duration_s
 from swarmproof.records.rates import parse_stages
-from swarmproof.users.websocket.keepalive import parse_interval_s
 
 PLACES: dict[str, Callable[[str], float | None]] = {
     "plan": parse_duration_s,

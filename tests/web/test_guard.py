@@ -16,7 +16,7 @@ from werkzeug.test import EnvironBuilder
 from werkzeug.wrappers import Request
 
 from swarmproof import locustfiles
-from swarmproof.load.web_guard import guard_web_ui
+from swarmproof.load.fleet.listening import protect_ports
 from swarmproof.load.web_guard.origins import metrics_problem, problem
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.support.certificates import make_certificates
@@ -237,7 +237,7 @@ def test_a_star_allows_any_host_but_no_other_origin() -> None:
 
 @pytest.mark.parametrize("source", ["SWARMPROOF_WEB_ALLOWED_HOSTS", "LOCUST_WEB_ALLOWED_HOSTS", "locust.conf"])
 def test_allowed_hosts_come_from_each_source(source: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    guard_web_ui()
+    protect_ports()
     monkeypatch.chdir(tmp_path)
     if source.isupper():
         monkeypatch.setenv(source, "a.example, b.example:81")
@@ -309,7 +309,7 @@ def test_no_built_in_field_names_a_file_to_write(tmp_path: Path) -> None:
     with guarded_ui(tmp_path, "locust", "-f", f"{SCENARIO},{scenarios}") as ui:
         shown = shown_options(ui)
         groups = ui.send("GET", "/swarmproof/form").json()["more"]
-    assert [group for group in groups if group["title"] == "Other"] == [], "each needs a label in form_fields.GROUPS"
+    assert [group for group in groups if group["title"] == "Other"] == [], "each needs a field in load.options.table"
     assert {"f00d_timeout", "wait_replicas", "threshold"} <= shown.keys()
     naming = re.compile(r"\b(file|directory|folder|path|program|command)\b")
     assert [name for name, option in shown.items() if naming.search(option["help_text"] or "")] == ["tls_ca"], "is read"

@@ -47,16 +47,6 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger(__name__)
 
-options.OPTIONS["keep_data"] = {
-    "action": "store_true",
-    "default": False,
-    "help": "leave the run's data in a cluster that was already running",
-}
-options.OPTIONS["no_preflight"] = {
-    "action": "store_true",
-    "default": False,
-    "help": "start the load without checking the cluster, such as one that only the workers can reach",
-}
 options.offer("keep_data", "no_preflight")
 
 _LOCAL: Final = ("127.0.0.1", "localhost", "::1")

@@ -1,6 +1,5 @@
 """What the users of all key-value stores have in common: the keys of the run, and the operations of a workload."""
 
-import argparse
 import random
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, cast
@@ -15,7 +14,6 @@ from swarmproof.load.locust_adapter.environment.parts import available_classes
 from swarmproof.load.options.own import own_name
 from swarmproof.load.scheduling.timing.pace import Pace
 from swarmproof.protocols.kv import OK, KvReply
-from swarmproof.records.durations import parse_duration_s
 from swarmproof.records.histories.operations import OperationLog
 from swarmproof.records.histories.writers import Written
 from swarmproof.records.run.existing_clusters import read_clusters
@@ -33,20 +31,6 @@ from swarmproof.users.kv.keys import Keyspace, mark_of, number_of_keys
 from swarmproof.users.kv.mix import DEFAULT_MIX, Operations
 from swarmproof.users.kv.reading import Reading
 
-
-def _catch_up_s(text: str) -> int:
-    try:
-        return options.whole(0, 120)(f"{parse_duration_s(text):g}")
-    except ValueError as error:
-        raise argparse.ArgumentTypeError(str(error)) from None
-
-
-options.OPTIONS["catch_up"] = {
-    "type": _catch_up_s,
-    "default": 0,
-    "help": "seconds that the final reads wait for acknowledged writes to appear, in whatever order; "
-    "0: up to 30, and only while the store may be behind",
-}
 options.offer("catch_up")
 options.offer("payload_bytes", "depth", "engine", "keys", "keys_per_client", "mix", "reads", "stale_reads")
 

@@ -13,6 +13,7 @@ from swarmproof.core.registry import PluginError
 from swarmproof.load import options
 from swarmproof.load.locust_adapter.listeners import listeners_of
 from swarmproof.load.options import OptionMistake
+from swarmproof.load.options.mix import OPERATIONS
 from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.kv import APPEND, DELETE, GET, PUT
@@ -25,7 +26,7 @@ from swarmproof.targets.stores.tls import Tls
 from swarmproof.targets.stores.url_check import check_url
 from swarmproof.users.kv.client import ATTEMPT_TIMEOUT_S, KvClient
 from swarmproof.users.kv.keys import mark_of
-from swarmproof.users.kv.mix import DEFAULT_MIX, OPERATIONS, Operations, parse_mix, tasks_of
+from swarmproof.users.kv.mix import DEFAULT_MIX, Operations, parse_mix, tasks_of
 from swarmproof.users.kv.user import KvUser
 from swarmproof.users.store.client import StoreClient
 from swarmproof.users.store.connections import Access
@@ -33,11 +34,7 @@ from swarmproof.users.store.first_contact import why_turned_away
 from swarmproof.users.store.workloads import WORKLOADS
 from swarmproof.users.store.workloads.base import Workload
 
-options.OPTIONS["workload"] = {
-    "choices": [KEYS, *WORKLOADS],
-    "default": KEYS,
-    "help": "the workload to run; keys runs the operations of --mix on single keys",
-}
+options.allow_workloads([KEYS, *WORKLOADS])
 options.offer("patient", "store_password", "tls_ca", "workload")
 
 _numbers = itertools.count(1)

@@ -8,6 +8,7 @@ from locust.env import Environment
 from swarmproof.client.base import BaseClient
 from swarmproof.core.network.addresses import Host
 from swarmproof.load import options
+from swarmproof.load.options.mix import OPERATIONS
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import parse_host
 from swarmproof.targets.stores.address import Login
@@ -15,7 +16,6 @@ from swarmproof.targets.stores.schemes import load_schemes, resolve_scheme, stor
 from swarmproof.targets.stores.store import Store
 from swarmproof.targets.stores.systems import SYSTEMS
 from swarmproof.targets.stores.url_check import check_url
-from swarmproof.users.kv.mix import OPERATIONS
 from swarmproof.users.kv.raft import RaftKvUser, client_at
 from swarmproof.users.store.asyncio_loop import on_asyncio_thread
 from swarmproof.users.store.base import StoreBaseUser

@@ -4,7 +4,6 @@ It is nobody's request: it does not take a place of `--depth`, waits for no arri
 breaker. A connection whose pong does not come within `--timeout` is dropped, as other clients drop it.
 """
 
-import argparse
 import os
 import random
 from time import monotonic_ns
@@ -17,40 +16,11 @@ from gevent.event import AsyncResult
 from swarmproof.client.connections.opening import CLOSED_BY_SERVER
 from swarmproof.client.recording.failures import ConnectionLost, ReplyTimeout, RequestFailure
 from swarmproof.client.recording.requests import Recording
-from swarmproof.records.durations import parse_duration_s
 
 NAME: Final = "ping"
 REQUEST_TYPE: Final = "websocket"
 # Of a ping's payload: the name tells it from pings that a scenario sends itself.
 MARK: Final = b"keepalive"
-MAX_INTERVAL_S: Final = 3600.0
-
-
-def parse_interval_s(text: str) -> float:
-    """Seconds of "10s", "500ms", "1m" or "10"; 0 for "" (never). Raises ValueError.
-
-    >>> parse_interval_s("1.5s"), parse_interval_s("250ms"), parse_interval_s("")
-    (1.5, 0.25, 0.0)
-    """
-    text = text.strip()
-    if not text:
-        return 0.0
-    try:
-        interval_s = parse_duration_s(text)
-    except ValueError:
-        raise ValueError(f"{text!r} is not a time such as 10s or 500ms") from None
-    if not 0.001 <= interval_s <= MAX_INTERVAL_S:
-        raise ValueError(f"{text!r} is not between 1ms and 60m")
-    return interval_s
-
-
-def interval_text(text: str) -> str:
-    """The type of the option: the text, checked."""
-    try:
-        parse_interval_s(text)
-    except ValueError as error:
-        raise argparse.ArgumentTypeError(str(error)) from None
-    return text.strip()
 
 
 class Keepalive:

@@ -26,12 +26,6 @@ RATES: Final = ("messages_per_second", "messages_last_second")
 # A text of its own for each message would cost more than to send it.
 _TEXTS: Final = 64
 
-options.OPTIONS["alone"] = {
-    "action": "store_true",
-    "default": False,
-    "help": "assume that this process is the only client of a single-worker performance server, and fail if "
-    "the server counts extra messages",
-}
 options.offer("payload_bytes", "depth", "message", "timeout", "connect_deadline", "engine", "alone")
 
 

@@ -11,7 +11,7 @@ import os
 import random
 from collections.abc import Collection
 from pathlib import Path
-from typing import Any, ClassVar, Final, NamedTuple
+from typing import Any, ClassVar, NamedTuple
 
 lazy from locust import User
 
@@ -27,6 +27,7 @@ from swarmproof.client.recording.servers_words import servers_words
 from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.core.text_files import open_text
 from swarmproof.load import options
+from swarmproof.load.options.table import TOKEN_VARIABLE
 from swarmproof.protocols.calls.messages import ErrorReply, Push, Reply, as_bytes
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.tool_call import (
@@ -45,13 +46,6 @@ from swarmproof.records.measurements.violations import PAYLOAD, SHAPE
 from swarmproof.users.websocket.tools_session import OUT_OF_TURN, PING_BYTES, Gathered, ToolSession
 from swarmproof.users.websocket.user import WebSocketUser
 
-TOKEN_VARIABLE: Final = "SWARMPROOF_TOKEN"
-
-options.OPTIONS["token_file"] = {
-    "default": "",
-    "include_in_web_ui": False,  # with the host field, it would send any file to any server
-    "help": f"file with the token to send in hello (default: the variable {TOKEN_VARIABLE})",
-}
 options.offer("payload_bytes", "depth", "timeout", "connect_deadline", "token_file", "engine")
 
 

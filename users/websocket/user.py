@@ -14,6 +14,8 @@ from swarmproof.client.recording.failures import ConnectionLost
 from swarmproof.client.user import ProtocolUser, endpoint_of, with_tls
 from swarmproof.core.network.addresses import Host
 from swarmproof.load import options
+from swarmproof.load.options.checks import parse_interval_s
+from swarmproof.load.options.handshake import parse_headers, parse_subprotocols
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.websocket import (
     CLIENT_FRAMES,
@@ -27,44 +29,14 @@ from swarmproof.protocols.websocket import (
     Text,
     WebSocketClient,
 )
-from swarmproof.users.websocket.headers import headers_text, parse_headers, parse_subprotocols, subprotocols_text
-from swarmproof.users.websocket.keepalive import Keepalive, interval_text, parse_interval_s
+from swarmproof.users.websocket.keepalive import Keepalive
 
 logger = logging.getLogger(__name__)
 
 NOT_OPEN: Final = "websocket is not open"
 # The largest frame that any of the dialects allows (tool calls).
 MAX_PAYLOAD_BYTES: Final = 32 * 1024 * 1024
-MAX_MESSAGE_LIMIT_BYTES: Final = 2**31 - 1
 
-# Not in swarmproof.load.options: only those who speak WebSocket offer them.
-options.OPTIONS["headers"] = {
-    "type": headers_text,
-    "default": "",
-    "help": "headers of the WebSocket handshake, as 'Name: value | Name: value'; a bar within a value is written \\\\|",
-}
-options.OPTIONS["subprotocols"] = {
-    "type": subprotocols_text,
-    "default": "",
-    "help": "WebSocket subprotocols to offer, in order of preference, separated by commas",
-}
-options.OPTIONS["compression"] = {
-    "action": "store_true",
-    "default": False,
-    "help": "offer permessage-deflate; --engine then handles messages one at a time",
-}
-options.OPTIONS["max_message_bytes"] = {
-    "type": options.whole(0, MAX_MESSAGE_LIMIT_BYTES),
-    "default": 0,
-    "help": "largest message accepted from the server, decompressed (0: 1 MiB; 16 MiB for JSON-RPC and similar "
-    "users, 32 MiB for tool calls)",
-}
-options.OPTIONS["keepalive"] = {
-    "type": interval_text,
-    "default": "",
-    "help": "interval between pings on each connection, such as 10s; round trips are recorded as 'websocket "
-    "ping' (default: no pings)",
-}
 options.offer("tls_ca", "headers", "subprotocols", "compression", "max_message_bytes", "keepalive")
 options.carry_payloads_of(MAX_PAYLOAD_BYTES)
 

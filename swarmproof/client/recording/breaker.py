@@ -17,8 +17,8 @@ from typing import Any, Final
 import pybreaker
 from gevent import getcurrent
 
-from swarmproof.client.recording.breakers import RESET_S
 from swarmproof.core.units import NS_PER_S
+from swarmproof.load.options.timeouts import BREAKER_RESET_S
 from swarmproof.load.tracking.recorder import recorder
 
 logger = logging.getLogger(__name__)
@@ -46,7 +46,7 @@ class Breaker:
     def __init__(
         self,
         on_transition: OnTransition,
-        reset_s: float = RESET_S,
+        reset_s: float = BREAKER_RESET_S,
         clock_ns: Callable[[], int] = monotonic_ns,
     ) -> None:
         self.refused = 0

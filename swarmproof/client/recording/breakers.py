@@ -1,27 +1,15 @@
 """`--breaker` and the circuit breakers of this process, one for each address."""
 
-from typing import Any, Final
+from typing import Any
 
 from locust import events
 from locust.env import Environment
 
 from swarmproof.load import options
 from swarmproof.load.options.own import own_option
+from swarmproof.load.options.timeouts import BREAKER_RESET_S
 lazy from swarmproof.client.recording.breaker import RecordedBreaker
 
-RESET_S: Final = 60.0
-
-options.OPTIONS["breaker"] = {
-    "action": "store_true",
-    "default": False,
-    "help": "enable the circuit breaker: refuse calls after 5 consecutive failures, retry after "
-    "--breaker-reset seconds",
-}
-options.OPTIONS["breaker_reset"] = {
-    "type": options.OPTIONS["timeout"]["type"],
-    "default": RESET_S,
-    "help": "seconds that an open circuit breaker refuses calls",
-}
 options.offer("breaker", "breaker_reset")
 
 _breakers: dict[tuple[int, str], RecordedBreaker] = {}
@@ -34,7 +22,7 @@ def breaker_of(environment: Environment, address: str) -> RecordedBreaker | None
         return None
     key = (id(environment), address)
     if key not in _breakers:
-        reset_s = own_option(parsed, "breaker_reset", RESET_S)
+        reset_s = own_option(parsed, "breaker_reset", BREAKER_RESET_S)
         _breakers[key] = RecordedBreaker(address, float(reset_s))
     return _breakers[key]
 

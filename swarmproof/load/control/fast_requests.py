@@ -1,4 +1,4 @@
-"""The option `--fast-requests`. The path itself is in `locust_adapter.fast_requests`."""
+"""Applies `--fast-requests`. The path itself is in `locust_adapter.fast_requests`."""
 
 import logging
 from dataclasses import replace
@@ -17,16 +17,6 @@ from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.run.load_kinds import FAST_REQUESTS_UNUSED
 
 logger = logging.getLogger("swarmproof.fleet")
-
-
-def add_options(parser: Any) -> None:
-    parser.add_argument(
-        "--fast-requests",
-        action="store_true",
-        default=False,
-        help="send the requests of Locust's HttpUser with less CPU time; a closed load may then send more of them",
-        env_var="SWARMPROOF_FAST_REQUESTS",
-    )
 
 
 def is_requested(options: Any) -> bool:

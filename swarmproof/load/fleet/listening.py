@@ -26,7 +26,9 @@ from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.membership.forks import end_forks_with_parent
 from swarmproof.load.locust_adapter.parsers import actions_by_flag
 from swarmproof.load.locust_adapter.web.application import before_start
-from swarmproof.load.options.own import has_own_options, is_planned
+from swarmproof.load.options.option import Scope
+from swarmproof.load.options.own import add_own_options, has_own_options, is_planned
+from swarmproof.load.options.parser import add_scope
 from swarmproof.load.startup.bind_hosts import DEFAULT_BIND_HOST, MASTER_NOTICE, WEB_NOTICE
 from swarmproof.load.startup.script_output import announce_warning
 from swarmproof.load.startup.settings import ERROR_PREFIX
@@ -43,6 +45,7 @@ def protect_ports() -> None:
     end_forks_with_parent()  # also after a refusal
     secure_channel()
     guard_web_ui()
+    add_own_options(functools.partial(add_scope, Scope.PORTS))
     listen_on_ipv6_loopback()
     prepend_listener(events.init_command_line_parser, _set_defaults)  # first, so that a script can set its own
     events.init.add_listener(_on_init)

@@ -1,14 +1,13 @@
 """The options of the load: what they are, how they reach Locust's parser and the workers, and how they are read.
 
-A user module calls `offer` for the options that it reads, and `value` to read one. The supervisor imports this package
-too, so it imports Locust only when one of the names below is used.
+`table` has one row for each option. A user module calls `offer` for those that it reads, and `value` to read one. The
+supervisor imports this package too, so it imports Locust only when one of the names below is used.
 """
 
 lazy from swarmproof.load.options.further_hosts import offer_further_hosts
 lazy from swarmproof.load.options.offers import (
-    MAX_PAYLOAD_BYTES,
-    OPTIONS,
     OptionMistake,
+    allow_workloads,
     carry_payloads_of,
     offer,
     offer_host,
@@ -16,13 +15,13 @@ lazy from swarmproof.load.options.offers import (
     payload_bytes,
     store_options,
     value,
-    whole,
 )
+lazy from swarmproof.load.options.table import MAX_PAYLOAD_BYTES
 
 __all__ = [
     "MAX_PAYLOAD_BYTES",
-    "OPTIONS",
     "OptionMistake",
+    "allow_workloads",
     "carry_payloads_of",
     "offer",
     "offer_further_hosts",
@@ -31,5 +30,4 @@ __all__ = [
     "payload_bytes",
     "store_options",
     "value",
-    "whole",
 ]

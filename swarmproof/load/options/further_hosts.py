@@ -8,7 +8,10 @@ from locust import FastHttpUser, HttpUser, User, events
 from locust.env import Environment
 
 from swarmproof.load.locust_adapter.parsers import actions_by_flag
+from swarmproof.load.options.option import Option
 from swarmproof.load.options.own import add_own_options
+from swarmproof.load.options.parser import add_options
+from swarmproof.load.options.table import form_field
 from swarmproof.protocols.host_forms import with_scheme
 
 
@@ -39,10 +42,12 @@ def offer_further_hosts(namespace: Mapping[str, Any]) -> None:
 
 def _add_options(namespace: Mapping[str, Any], parser: Any, **_: Any) -> None:
     for user in filter(host_option_of, user_classes_in(namespace)):
-        flag = f"--{host_option_of(user).replace('_', '-')}"
-        if flag not in actions_by_flag(parser):
-            about = f"address of the server of {user.__name__} (this scenario ignores --host)"
-            parser.add_argument(flag, default=user.host or "", type=partial(_address_for, user), help=about)
+        name = host_option_of(user)
+        about = f"address of the server of {user.__name__} (this scenario ignores --host)"
+        check = partial(_address_for, user)
+        option = Option(name, user.host or "", about, type=check, variables=[], form=form_field(name))
+        if option.flag not in actions_by_flag(parser):
+            add_options(parser, [option])
 
 
 def _address_for(user: type[User], address: str) -> str:

@@ -37,13 +37,12 @@ from swarmproof.load.locust_adapter.locust_csv import escape_locust_csv
 from swarmproof.load.locust_adapter.parsers import decode_config_files
 from swarmproof.load.locust_adapter.runners import keep_monitor_running
 from swarmproof.load.locust_adapter.runtime.loop_clock import update_clock_at_init
-from swarmproof.load.options import thresholds
+from swarmproof.load.options.option import Scope
 from swarmproof.load.options.own import add_own_options, own_option
+from swarmproof.load.options.parser import add_scope
 from swarmproof.load.process.library_use import is_extended
-from swarmproof.load.process.measuring import busy_poll
 from swarmproof.load.process.measuring.memory_forecast import MemoryWatch
 from swarmproof.load.process.output import name_limit
-from swarmproof.load.process.output.metrics_options import add_options as add_metrics_options
 from swarmproof.load.process.output.redacted_output import redact_locust_output
 from swarmproof.load.process.preparation.idle_options import refuse_idle_options
 from swarmproof.load.process.processes.attached import EXTENSION
@@ -52,12 +51,10 @@ from swarmproof.load.process.processes.stop_test_handler import StopTestHandler
 from swarmproof.load.process.processes.worker import WorkerExtension
 from swarmproof.load.process.verdicts.claims import needs_records, needs_verdict
 from swarmproof.load.process.verdicts.verdict import stream_of
-from swarmproof.load.script import split_times
 from swarmproof.load.script.repeated_tracebacks import repeated_tracebacks
 from swarmproof.load.script.script_exit import script_exit
 from swarmproof.load.setups.registry import SETUPS
 from swarmproof.load.setups.sharing import ValueReceiver
-from swarmproof.load.startup import labels, tolerances
 from swarmproof.targets.runtime.lost_output import flush_or_drop
 lazy from swarmproof.core.features import FEATURES
 
@@ -66,28 +63,7 @@ def _add_options(parser: Any) -> None:
     # The import adds `--rate` for every user class. A program that builds no parser does not need the scheduler.
     from swarmproof.load.scheduling import scheduler  # noqa: F401
 
-    parser.add_argument(
-        "--run-dir",
-        default="",
-        metavar="DIR",
-        help="run directory to write to (default: runs/<time>-<scenario>)",
-        env_var="SWARMPROOF_RUN_DIR",
-        include_in_web_ui=False,  # the form must not choose where files are written
-    )
-    parser.add_argument(
-        "--details",
-        action="store_true",
-        help="print every check, failure and traceback before the answers (or set SWARMPROOF_DETAILS=1)",
-        include_in_web_ui=False,
-    )
-    busy_poll.add_options(parser)
-    fast_requests.add_options(parser)
-    thresholds.add_options(parser)
-    tolerances.add_options(parser)
-    labels.add_options(parser)
-    name_limit.add_options(parser)
-    split_times.add_options(parser)
-    add_metrics_options(parser)
+    add_scope(Scope.EXTENSION, parser)
     if refuse_idle_options not in listeners_of(events.init):  # now it follows the listeners of the locustfile
         events.init.add_listener(refuse_idle_options)
 

@@ -1,6 +1,5 @@
 """`--split-by`: divides the times of this process's HTTP requests by the value of a reply's header."""
 
-import argparse
 from collections import defaultdict
 from collections.abc import Callable
 from typing import Any, Final
@@ -13,31 +12,13 @@ from swarmproof.core.script_objects import attribute_of
 from swarmproof.core.units import NS_PER_US
 from swarmproof.load.locust_adapter.http_clients.responses import header_reader, header_value
 from swarmproof.load.script.exchanges import RawExchange
-from swarmproof.records.breakdown.split import MAX_VALUES, VALUE_CHARS, Rest, Value, header_name
+from swarmproof.records.breakdown.split import MAX_VALUES, VALUE_CHARS, Rest, Value
 from swarmproof.records.examples.exchange import safe_line
 from swarmproof.records.measurements.histogram import GrowingHistogram, Histogram
 from swarmproof.records.measurements.roles import is_http
 
 #: From so many times on, NumPy counts them faster.
 _MANY: Final = 100
-
-
-def add_options(parser: Any) -> None:
-    parser.add_argument(
-        "--split-by",
-        default="",
-        type=_header,
-        metavar="HEADER",
-        help="divide the times of HTTP requests by this header of their replies, such as the instance or cache status",
-        env_var="SWARMPROOF_SPLIT_BY",
-    )
-
-
-def _header(text: str) -> str:
-    try:
-        return text and header_name(text)
-    except ValueError as error:
-        raise argparse.ArgumentTypeError(str(error)) from None
 
 
 class SplitTimes:

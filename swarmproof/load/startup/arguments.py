@@ -18,6 +18,7 @@ from swarmproof.load.locust_adapter.parsers import (
     setting_sources,
 )
 from swarmproof.load.options.own import PREFIX, is_own
+from swarmproof.load.options.table import OPTIONS
 from swarmproof.load.startup.plan_options import (
     OF_OUR_USERS,
     UNRECOGNIZED,
@@ -65,7 +66,7 @@ REFUSED: Final = {
     "--run-dir": "each run gets a new directory; choose its parent with --out",
 }
 #: If a locustfile defines one of these, it gets it even without -f.
-SCRIPT_FIRST: Final = frozenset({"--rate", "--arrivals", "--threshold"})
+SCRIPT_FIRST: Final = frozenset(option.flag for option in OPTIONS.values() if option.run and option.run.is_script_first)
 _NO_FAILURE: Final = "fail_ratio<=0"
 
 

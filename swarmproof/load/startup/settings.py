@@ -21,6 +21,7 @@ from swarmproof.load.locust_adapter.parsers import (
 )
 from swarmproof.load.options.own import PREFIX, is_complete, is_own
 from swarmproof.load.options.run_settings import RunSettings
+from swarmproof.load.options.table import OPTIONS
 from swarmproof.load.startup.plan_options import fit, why_unrecognized
 from swarmproof.load.startup.target_options import set_defaults
 from swarmproof.targets.stores.address import PASSWORD_VARIABLE
@@ -42,14 +43,14 @@ OF_MASTER_WORKER_AND_WEB: Final = frozenset(
 )
 #: `swarmproof run` is never a worker, and refuses these on its command line too.
 _OF_WORKER: Final = frozenset({"worker", "master-host", "master-port"})
-#: Options that the supervisor gives, and those that would make something else of the run than a load.
+#: Our options that the supervisor gives. Locust does not define them, so a locustfile may.
+NOT_LOCUSTS: Final = frozenset(option.flag[2:] for option in OPTIONS.values() if option.is_decided_by_plan)
+#: All options that the supervisor gives, and those that would make something else of the run than a load.
 DECIDED_BY_PLAN: Final = OF_MASTER_WORKER_AND_WEB | {
-    *("locustfile", "host", "users", "spawn-rate", "run-time", "rate", "arrivals", "arrivals-seed", "max-lateness"),
-    *("engine", "run-dir", "config-users", "exit-code-on-error", "iterations"),
+    *NOT_LOCUSTS,
+    *("locustfile", "host", "users", "spawn-rate", "run-time", "config-users", "exit-code-on-error"),
     *("list", "show-task-ratio", "show-task-ratio-json", "version", "help"),
 }
-#: Those of them that Locust does not define, so that a locustfile may.
-NOT_LOCUSTS: Final = frozenset({"rate", "arrivals", "arrivals-seed", "max-lateness", "engine", "run-dir", "iterations"})
 #: Only the process that commands the load writes Locust's result files; any other would overwrite them.
 _NO_FILES: Final = {"csv_prefix": None, "stats_history_enabled": False, "html_file": None, "json_file": None}
 #: Our user classes refuse their options by raising SystemExit with this prefix and a message.

@@ -18,11 +18,6 @@ if TYPE_CHECKING:
 
 #: Options that also apply to the rate of a `Load`.
 _OF_ANY_RATE: Final = ("arrivals", "arrivals_seed", "max_lateness")
-#: Options that have an effect only together with another one.
-NEEDS: Final = {
-    **dict.fromkeys(("rate_counts", *_OF_ANY_RATE), "rate"),
-    "breaker_reset": "breaker",
-}
 #: Options that only the default workload of a store reads.
 _OF_KEYS_WORKLOAD: Final = ("mix", "stale_reads")
 #: Options that the base classes of all users read, whichever module has offered them.
@@ -34,16 +29,16 @@ _USERS_PACKAGE: Final = "swarmproof.users."
 def without_effect(environment: Environment) -> Iterator[str]:
     """Yield one sentence for each option that differs from its default, and that no user of this test would read."""
     parsed, users = environment.parsed_options, environment.user_classes
-    defaults = {name: offered[name]["default"] for name in offered_by if name not in options_of_targets(environment)}
+    defaults = {name: offered[name].default for name in offered_by if name not in options_of_targets(environment)}
     given = [name for name, default in defaults.items() if own_option(parsed, name, default) != default]
     of_shape = ["rate"] if environment.shape_class else []  # as `RateShape` does, it may set one
     has_class_rate = any(group.rate for group in profile_of(environment).class_groups)
     for name in given:
         if has_class_rate and name in _OF_ANY_RATE:
             continue
-        flag = f"--{name.replace('_', '-')}"
-        if name in NEEDS and NEEDS[name] not in (*given, *of_shape):
-            yield f"{flag} has no effect without --{NEEDS[name]}"
+        flag, needs = offered[name].flag, offered[name].needs
+        if needs and needs not in (*given, *of_shape):
+            yield f"{flag} has no effect without --{needs}"
         elif name in _OF_KEYS_WORKLOAD and "workload" in given and all(map(_is_built_in, users)):
             yield f"{flag} has no effect on the workload {own_option(parsed, 'workload')}; leave it out"
         elif not any(_may_read(user, name) for user in users):

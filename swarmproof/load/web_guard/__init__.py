@@ -13,7 +13,7 @@ from locust.env import Environment
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.web.application import wrap_application
 from swarmproof.load.locust_adapter.web.host_check import remove_host_check, remove_host_option
-from swarmproof.load.options.own import add_own_options, has_own_options
+from swarmproof.load.options.own import has_own_options
 from swarmproof.load.web_guard import forms, login, origins
 
 
@@ -21,7 +21,6 @@ from swarmproof.load.web_guard import forms, login, origins
 def guard_web_ui() -> None:
     """Call it before Locust parses its options. Locust starts its web server only after `init`."""
     remove_host_option()
-    add_own_options(origins.add_options)
     prepend_listener(events.init, _on_init)
 
 

@@ -8,7 +8,6 @@ origin; only `Host` shows that. Programs send none of the first three headers.
 import ipaddress
 import json
 import logging
-import os
 import re
 import socket
 from collections.abc import Callable, Iterable
@@ -18,12 +17,12 @@ from urllib.parse import urlsplit
 from markupsafe import escape
 from werkzeug.wrappers import Request, Response
 
-from swarmproof.load.locust_adapter.web.host_check import LOCUST_VARIABLE, OPTION
+from swarmproof.load.locust_adapter.web.host_check import OPTION
+from swarmproof.load.options.name_lists import split_names
 from swarmproof.load.options.own import own_name, own_option
 
 logger = logging.getLogger(__name__)
 
-_VARIABLE: Final = "SWARMPROOF_WEB_ALLOWED_HOSTS"
 #: As in Locust, it allows every name in `Host`. Pages of other origins are still refused.
 _ANY_NAME: Final = "*"
 
@@ -58,23 +57,6 @@ class _Address(NamedTuple):
         except ValueError:
             return cls("", None)
         return cls("" if "@" in parts.netloc else (parts.hostname or "").rstrip("."), port)
-
-
-def add_options(parser: Any) -> None:
-    parser.add_argument(
-        OPTION,
-        type=_split_names,
-        default="",
-        metavar="NAMES",
-        help="additional host names for the web UI and the metrics ports, separated by commas",
-        env_var=next(filter(os.environ.get, (_VARIABLE, LOCUST_VARIABLE)), _VARIABLE),
-        include_in_web_ui=False,
-    )
-
-
-def _split_names(text: str) -> list[str]:
-    """Locust passes the option to its web UI, which expects a list."""
-    return [name for part in text.split(",") if (name := part.strip())]
 
 
 def allow(options: Any, names: list[str]) -> None:
@@ -196,7 +178,7 @@ def _allowed(options: Any) -> list[_Address]:
 
 def _names(options: Any) -> list[str]:
     names = own_option(options, "web_allowed_hosts") or ""  # a script may have assigned text
-    return _split_names(names) if isinstance(names, str) else list(names)
+    return split_names(names) if isinstance(names, str) else list(names)
 
 
 def _ip_address(name: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:

@@ -8,6 +8,7 @@ from typing import Annotated, Any, Literal
 from pydantic import AfterValidator, BaseModel, BeforeValidator, Field, ValidationInfo, field_validator, model_validator
 
 from swarmproof.core.cores import free_cores
+from swarmproof.load.options.table import OPTIONS
 from swarmproof.load.startup.plan_options import key_of
 from swarmproof.records.breakdown.split import header_name
 from swarmproof.records.loads.load import overridden
@@ -256,9 +257,5 @@ class LoadTable(BaseModel):
     def locust_options(self) -> dict[str, Option]:
         """`options`, and those that the other keys stand for."""
         counts: dict[str, Option] = {} if self.rate_counts == "auto" else {"rate_counts": self.rate_counts}
-        keys: dict[str, Option] = {
-            "engine": self.engine,
-            "fast_requests": self.fast_requests,
-            "split_by": self.split_by or "",
-        }
+        keys = {name: getattr(self, name) for name, option in OPTIONS.items() if option.is_load_key}
         return {**counts, **self.options, **{name: value for name, value in keys.items() if value}}

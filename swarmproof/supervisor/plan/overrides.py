@@ -1,5 +1,6 @@
 """Command-line options on top of a plan: they replace its values, are checked by the same rules, and named as typed."""
 
+from argparse import ArgumentTypeError
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -11,8 +12,8 @@ from swarmproof.faults.schedule import FaultMistake, parse_fault
 from swarmproof.judge.claims import known_claims
 from swarmproof.judge.limit_language.limits import ThresholdError, limit_table, split_limits
 from swarmproof.judge.observations.tolerances import parse_tolerance
+from swarmproof.load.options.table import OPTIONS
 from swarmproof.load.startup.plan_options import read_options
-from swarmproof.records.breakdown.split import header_name
 from swarmproof.records.periods import parse_duration_s, parse_load_rate
 from swarmproof.supervisor.plan.errors import PlacedError, PlanError
 from swarmproof.supervisor.plan.fault_table import FaultTable
@@ -60,11 +61,14 @@ def override(plan: Plan, given: Overrides) -> Plan:
     if given.rate is not None:
         load |= {"rate": parsed("--rate: ", parse_load_rate, given.rate), "stage": []}
     if given.arrivals is not None:
-        if given.arrivals not in ("constant", "poisson"):
-            raise PlanError(f"--arrivals {given.arrivals!r} must be constant or poisson")
+        if given.arrivals not in (choices := OPTIONS["arrivals"].choices or ()):
+            raise PlanError(f"--arrivals {given.arrivals!r} must be {' or '.join(choices)}")
         load["arrivals"] = given.arrivals
-    if given.split_by is not None:
-        load["split_by"] = parsed("--split-by ", header_name, given.split_by)
+    for name, option in OPTIONS.items():
+        if option.run and option.is_load_key and (text := getattr(given, name)) is not None:
+            if not text:  # to Locust's parser, that is the default
+                raise PlanError(f"{option.flag} is empty; give it a value, or leave it out")
+            load[name] = parsed(f"{option.flag} ", option.type or str, text)
     if given.options:
         load["options"] = {**plan.load.options, **parsed("", read_options, given.options)}
     if given.kubernetes:
@@ -181,7 +185,7 @@ def parsed[T](prefix: str, parse: Callable[[Any], T], text: str | list[str]) -> 
     """Errors: PlanError that begins with `prefix`."""
     try:
         return parse(text)
-    except (ValueError, ThresholdError) as error:
+    except (ValueError, ThresholdError, ArgumentTypeError) as error:
         raise PlanError(f"{prefix}{error}") from error
 
 

@@ -30,6 +30,7 @@ from swarmproof.core.yielding import interruptible
 from swarmproof.load.control.environment_state import SCHEDULER
 from swarmproof.load.locust_adapter.environment.parts import app_of
 from swarmproof.load.options.own import is_planned, own_option
+from swarmproof.load.options.timeouts import METRICS_WAIT_S
 from swarmproof.load.process.measuring.generator_health import GeneratorHealth
 from swarmproof.load.process.output.metrics_options import metrics_port
 from swarmproof.load.web_guard.origins import guarded, metrics_problem
@@ -51,7 +52,7 @@ from swarmproof.records.run_directory import (
     RunDirectory,
 )
 from swarmproof.records.run_files import RunFiles
-from swarmproof.records.scrapers import WAIT_S, Handover, Scrapers
+from swarmproof.records.scrapers import Handover, Scrapers
 from swarmproof.report.metric_families import (
     LOCUST_FAILED,
     PENDING,
@@ -344,7 +345,7 @@ class MetricsServer:
     ) -> None:
         """`options` are Locust's, and `run` is the registry's collector. Errors: OSError if the port is taken."""
         self._registry, self._run, self._host = registry, run, host
-        self._scrapers = Scrapers(own_option(options, "metrics_wait", WAIT_S))
+        self._scrapers = Scrapers(own_option(options, "metrics_wait", METRICS_WAIT_S))
         # Later tests of the web UI change the option.
         self._supervisor = RunDirectory(Path(own_option(options, "run_dir"))) if is_planned(options) else None
         application = guarded(self._application, options, metrics_problem)

@@ -10,9 +10,9 @@ from swarmproof.client.recording.breaker import (
     HALF_OPEN,
     HALF_OPEN_CALLS,
     OPEN,
-    RESET_S,
     Breaker,
 )
+from swarmproof.load.options.timeouts import BREAKER_RESET_S
 
 
 class Watched:
@@ -42,7 +42,7 @@ class Watched:
 
     def half_opened(self) -> Watched:
         self.opened()
-        self.now_s += RESET_S
+        self.now_s += BREAKER_RESET_S
         return self
 
 
@@ -133,7 +133,7 @@ def test_a_trial_of_an_earlier_time_is_none_of_the_next() -> None:
     assert [breaker.refuses(caller) for caller in "ab"] == [False, False]
     breaker.failed("connection lost", "a")
     assert breaker.state == OPEN
-    watched.now_s += RESET_S
+    watched.now_s += BREAKER_RESET_S
     assert not breaker.refuses("c")
     breaker.failed("connection lost", "b")
     assert breaker.state == HALF_OPEN

@@ -314,6 +314,8 @@ def test_options_replace_the_values_of_the_plan() -> None:
     ("overrides", "words"),
     [
         (Overrides(run_time="x"), "-t: 'x' is not a duration"),
+        (Overrides(split_by="a b"), "--split-by must be the name of one header"),
+        (Overrides(split_by=""), "--split-by is empty"),
         (Overrides(rate="x"), "--rate: 'x' is not a rate"),
         (Overrides(rate="5", arrivals="even"), "must be constant or poisson"),
         (Overrides(thresholds=["p420<5ms"]), "--threshold 'p420<5ms': there is no metric p420"),

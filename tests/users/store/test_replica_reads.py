@@ -10,8 +10,8 @@ import pytest
 
 from swarmproof.client.recording.servers_words import servers_words
 from swarmproof.judge.read_back import REPLICAS_NOT_READ
-from swarmproof.load.options import OPTIONS
 from swarmproof.load.options.run_settings import RunSettings
+from swarmproof.load.options.table import OPTIONS
 from swarmproof.systems.zookeeper import store as zookeeper
 from swarmproof.targets.runtime.sockets.loopback import accepts
 from swarmproof.targets.runtime.sockets.ports import free_ports
@@ -73,7 +73,7 @@ def test_which_nodes_are_read(store, options, reads_replica) -> None:
 @pytest.mark.parametrize("words", [[], ["--reads", "anywhere"]])
 def test_the_option_counts_only_if_it_is_given(words) -> None:
     parser = ArgumentParser()
-    parser.add_argument("--reads", **OPTIONS["reads"])
+    parser.add_argument("--reads", action=OPTIONS["reads"].action, default=OPTIONS["reads"].default)
     parsed = parser.parse_args(words)
     assert (parsed.reads, RunSettings.of(parsed).may_read_replicas) == ("anywhere", bool(words))
 

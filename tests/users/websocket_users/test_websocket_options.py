@@ -15,10 +15,11 @@ from hypothesis import strategies as st
 from websockets.sync.server import ServerConnection
 
 from swarmproof.client.engine.stream import FIRST_TRIAL_REPLIES
+from swarmproof.load.options.checks import interval_text, parse_interval_s
+from swarmproof.load.options.handshake import parse_headers
 from swarmproof.protocols.websocket import WebSocketServer
 from swarmproof.users.websocket.echo import WebSocketEchoUser
-from swarmproof.users.websocket.headers import parse_headers
-from swarmproof.users.websocket.keepalive import Keepalive, interval_text, parse_interval_s
+from swarmproof.users.websocket.keepalive import Keepalive
 from swarmproof.users.websocket.tools import WebSocketToolsUser, read_token
 from tests.load.in_process import Told, in_process
 from tests.locustfiles.runs import run_locust

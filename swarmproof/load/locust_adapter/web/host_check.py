@@ -14,7 +14,6 @@ from swarmproof.load.locust_adapter.parsers import remove_option
 from swarmproof.load.locust_adapter.patches import Function, around
 
 OPTION: Final = "--web-allowed-hosts"
-LOCUST_VARIABLE: Final = "LOCUST_WEB_ALLOWED_HOSTS"
 _HOOK: Final = "reject_cross_origin_writes"
 
 

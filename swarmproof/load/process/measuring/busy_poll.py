@@ -28,18 +28,6 @@ _NEVER: Final = 1_000_000  # percent
 _IDLE_ROUND_NS: Final = 20_000
 
 
-def add_options(parser: Any) -> None:
-    # Straight to the parser: Locust's web form does not show the options of an argument group.
-    parser.add_argument(
-        "--busy-poll",
-        action="store_true",
-        default=False,
-        help="poll instead of sleeping during the load, so that wake-up delay does not add to response times;"
-        " uses one core per worker",
-        env_var="SWARMPROOF_BUSY_POLL",
-    )
-
-
 class BusyPoll:
     """Keeps this process's event loop polling between `start` and `stop`. Both may be called repeatedly."""
 

@@ -1,6 +1,5 @@
 """`--max-names`: applies the limit of `records.measurements.request_names` to each test and a master's statistics."""
 
-import argparse
 import logging
 from dataclasses import replace
 from typing import Any
@@ -24,23 +23,6 @@ from swarmproof.records.measurements.request_names import ADVICE, FLEET_FACTOR, 
 from swarmproof.records.run.run_info import read_run_info
 
 logger = logging.getLogger("swarmproof.fleet")
-
-
-def add_options(parser: Any) -> None:
-    parser.add_argument_group("swarmproof limits").add_argument(
-        "--max-names",
-        default=MAX_NAMES,
-        type=_positive,
-        metavar="N",
-        help=f"maximum distinct request names; further ones share one row (default: {MAX_NAMES})",
-        env_var="SWARMPROOF_MAX_NAMES",
-    )
-
-
-def _positive(text: str) -> int:
-    if not text.isdecimal() or not 0 < int(text) <= 1_000_000:
-        raise argparse.ArgumentTypeError(f"{text!r} is not a whole number from 1 to 1000000")
-    return int(text)
 
 
 class NameLimit:

@@ -12,27 +12,19 @@ none of these: a plain load test                         no       no
 A plain load test stays unrecorded, so that replacing Locust's `FastHttpUser` with ours creates no files.
 """
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from swarmproof.load.final_reading import declared_reads
+from swarmproof.load.options.option import Output
 from swarmproof.load.options.own import own_option
 from swarmproof.load.options.profiles import profile_of
+from swarmproof.load.options.table import OPTIONS
 from swarmproof.load.setups.registry import SETUPS
 from swarmproof.records.derived.spikes import plans_spike
 from swarmproof.records.measurements.latency import LatencyStore
-from swarmproof.records.measurements.request_names import MAX_NAMES
 
 if TYPE_CHECKING:
     from locust.env import Environment
-
-#: The options that need records, with their defaults.
-_RECORDING_OPTIONS: Final = {
-    "run_dir": "",
-    "metrics_port": "",
-    "busy_poll": False,
-    "split_by": "",
-    "max_names": MAX_NAMES,
-}
 
 records_every_test = False
 
@@ -55,7 +47,7 @@ def needs_verdict(environment: Environment, recorded: LatencyStore | None = None
         checks_replies &= not all(
             name in one_way or recorded.evidence.is_connection_attempt(name) for name in recorded.operations()
         )
-    has_option = any(own_option(environment.parsed_options, name) for name in ("junit_xml", "tolerate"))
+    has_option = _asks_for(Output.VERDICT, environment)
     run_time_s = getattr(environment.parsed_options, "run_time", None)
     return has_claims(environment) or checks_replies or has_option or plans_spike(profile_of(environment), run_time_s)
 
@@ -67,7 +59,11 @@ def needs_records(environment: Environment) -> bool:
 
 def asks_for_records(environment: Environment) -> bool:
     """Whether its options or checks need a run directory, whatever has been imported."""
-    options = environment.parsed_options
-    has_option = any(own_option(options, name, default) != default for name, default in _RECORDING_OPTIONS.items())
-    has_option |= bool(own_option(options, "label"))
+    has_option = _asks_for(Output.RECORDS, environment)
     return has_option or SETUPS.has_clean_up or needs_verdict(environment) or profile_of(environment).schedules_tasks
+
+
+def _asks_for(output: Output, environment: Environment) -> bool:
+    """Whether an option that needs this output was given."""
+    rows = (option for option in OPTIONS.values() if option.asks_for is output)
+    return any((own_option(environment.parsed_options, row.name) or row.default) != row.default for row in rows)

@@ -22,7 +22,7 @@ PROBE = """
 import json, sys, locust
 from locust import argument_parser, env
 from locust.util.load_locustfile import load_locustfile
-from swarmproof.load.options.offers import offered_by
+from swarmproof.load.options.offers import offered, offered_by
 from swarmproof.load.startup import unread_options as options
 
 class Watched:
@@ -35,6 +35,7 @@ class Watched:
 read, ignored = set(), {}
 classes = load_locustfile(sys.argv[1])[0]
 defaults = vars(argument_parser.get_parser(default_config_files=[]).parse_args([]))
+dependent = [one.name for one in offered.values() if one.needs]
 for user in classes.values():
     def environment(**changes):
         host = "kv://127.0.0.1:1" if "store" in sys.argv[1] else None
@@ -45,7 +46,7 @@ for user in classes.values():
     changed = {name: environment(**{name: "other"}) for name in unread}
     ignored[user.__name__] = [name for name in unread if not list(options.without_effect(changed[name]))]
     read_to_refuse = ("byte_order", "frame_byte_order", "field_bytes") if user.__name__ == "BadEnvelope" else ()
-    for name in set(offered_by) - unread - {*options.NEEDS, "tls_ca", *read_to_refuse}:
+    for name in set(offered_by) - unread - {*dependent, "tls_ca", *read_to_refuse}:
         assert not list(options.without_effect(environment(**{name: "other"}))), (user, name)
 print(json.dumps(ignored))
 """

@@ -1,8 +1,6 @@
-"""Headers and subprotocols of a WebSocket handshake as options: text that is checked when it is given."""
+"""Headers and subprotocols of a WebSocket handshake, as `--headers` and `--subprotocols` write them."""
 
-import argparse
 import re
-from collections.abc import Callable
 from typing import Final
 
 from swarmproof.protocols.websocket import header_mistake, is_token
@@ -54,21 +52,3 @@ def parse_subprotocols(text: str) -> tuple[str, ...]:
         if not is_token(name):
             raise ValueError(f"{name!r} cannot be the name of a subprotocol")
     return names
-
-
-def _checked(text: str, parse: Callable[[str], object]) -> str:
-    try:
-        parse(text)
-    except ValueError as error:
-        raise argparse.ArgumentTypeError(str(error)) from None
-    return text.strip()
-
-
-def headers_text(text: str) -> str:
-    """The type of the option: the text, checked."""
-    return _checked(text, parse_headers)
-
-
-def subprotocols_text(text: str) -> str:
-    """The same of subprotocols."""
-    return _checked(text, parse_subprotocols)
