@@ -8,7 +8,6 @@ import json
 import os
 import re
 import signal
-import subprocess
 import sys
 import tempfile
 import urllib.request
@@ -19,8 +18,8 @@ from playwright.sync_api import Page, expect
 
 from benchmarks import capacity
 from tests.support.browser import chromium
-from tests.support.leftovers import Command
 from tests.support.processes import ROOT, wait_until
+from tests.support.programs import SWARMPROOF, Command
 
 IMAGES = ROOT / "docs" / "images"
 #: A README is read over slow lines, too.
@@ -114,7 +113,7 @@ def result_picture(name: str) -> None:
         Path(folder, "queue.toml").write_text(QUEUE_PLAN)
         visitor = capacity.LOCUSTFILE.format(module="swarmproof", user="FastHttpUser", think_s=0)
         Path(folder, "visitor.py").write_text(visitor)
-        subprocess.run([sys.executable, "-m", "swarmproof", *arguments], cwd=folder, env=env, check=False)
+        SWARMPROOF.run(*arguments, cwd=folder, env=env, capture_output=False)
         with chromium(Path(folder, "profile"), viewport={"width": 1366, "height": height}) as browser:
             page = browser.page()
             page.goto(min(Path(folder).glob(f"runs/*/{file}")).as_uri(), wait_until="networkidle")

@@ -13,8 +13,8 @@ from typer.testing import CliRunner
 from swarmproof.commands.cli import app
 from swarmproof.targets.runtime.memory import OUT_OF_MEMORY
 from swarmproof.targets.runtime.sockets.ports import free_ports
-from tests.support.leftovers import swarmproof
 from tests.support.processes import ROOT
+from tests.support.programs import swarmproof
 
 COMMANDS = [
     *("try", "run", "up", "plans", "status", "fault", "heal", "down"),

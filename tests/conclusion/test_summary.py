@@ -4,7 +4,6 @@ import json
 import os
 import re
 import subprocess
-import sys
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -14,16 +13,15 @@ from swarmproof.records.measurements.violations import read_violations
 from swarmproof.records.run_directory import RunDirectory
 from tests.locustfiles.runs import free_port
 from tests.support.processes import ROOT
+from tests.support.programs import LOCUST
 
 SCENARIO = ROOT / "tests/load/process/clockwork.py"
 
 
 def run_locust(folder: Path, *options: str) -> subprocess.CompletedProcess[str]:
-    command = [sys.executable, "-m", "locust", "-f", str(SCENARIO), "--headless", "-u", "2", "-r", "2", "-t", "1s"]
+    arguments = ["-f", str(SCENARIO), "--headless", "-u", "2", "-r", "2", "-t", "1s"]
     environment = {**os.environ, "PYTHONPATH": str(ROOT), "CLOCKWORK_VIOLATES": "1"}
-    return subprocess.run(
-        [*command, *options], cwd=folder, env=environment, capture_output=True, text=True, timeout=60, check=False
-    )
+    return LOCUST.run(*arguments, *options, cwd=folder, env=environment, timeout=60)
 
 
 @pytest.mark.extended

@@ -1,14 +1,13 @@
 """A shop that counts what it receives, and runs of Locust against it."""
 
 import json
-import subprocess
-import sys
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
 from swarmproof.records.run_directory import VERDICT_JSON, RunDirectory
+from tests.support.programs import LOCUST
 
 
 class Shop(BaseHTTPRequestHandler):
@@ -50,8 +49,8 @@ def shop():
 
 
 def run_locust(folder, shop, *options):
-    command = [sys.executable, "-m", "locust", "--headless", "-H", shop.url, "--run-dir", "run", *options]
-    done = subprocess.run(command, cwd=folder, timeout=200, check=False)
+    arguments = ["--headless", "-H", shop.url, "--run-dir", "run", *options]
+    done = LOCUST.run(*arguments, cwd=folder, timeout=200, capture_output=False)
     return done.returncode, RunDirectory.open(folder / "run")
 
 

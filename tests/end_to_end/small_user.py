@@ -3,8 +3,8 @@
 from pathlib import Path
 
 from swarmproof.records.run_directory import RunDirectory
-from tests.support.leftovers import swarmproof
 from tests.support.processes import ROOT
+from tests.support.programs import swarmproof
 
 SMALL_USER = str(ROOT / "tests" / "users" / "store" / "small_user.py")
 

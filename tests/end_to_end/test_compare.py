@@ -7,7 +7,7 @@ import pytest
 
 from swarmproof.core.exit_codes import EXIT_THRESHOLD, EXIT_VALID
 from tests.end_to_end.conclusions.servers import serve
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 from tests.support.real_runs import real_run
 
 SCENARIO = Path(__file__).with_name("conclusions") / "threshold_scenario.py"

@@ -13,7 +13,7 @@ from swarmproof import run_plan
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.end_to_end.conclusions.servers import serve
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 from tests.support.real_runs import RealRun, real_run
 
 SCENARIOS = Path(__file__).with_name("conclusions")

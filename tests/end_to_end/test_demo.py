@@ -9,8 +9,8 @@ import pytest
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
 from tests.support.console import answers_in
-from tests.support.leftovers import swarmproof
 from tests.support.processes import ROOT
+from tests.support.programs import swarmproof
 
 OPERATIONS = ("envelope echo", "f00d toggle", "kv append", "kv cas", "kv get", "kv put", "rpc echo")
 OPERATIONS += ("websocket echo binary", "websocket echo text")

@@ -8,7 +8,7 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.comparison.comparing import differences
 from swarmproof.report.contents import read_contents
 from tests.end_to_end.counting_shop import ledgers_of, run_locust, shop
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 
 __all__ = ["shop"]  # a fixture
 

@@ -7,7 +7,8 @@ import pytest
 
 from tests.end_to_end.shorter import run_unedited
 from tests.support.components import require_nats
-from tests.support.leftovers import Command, await_nothing_left, processes_with
+from tests.support.leftovers import await_nothing_left, processes_with
+from tests.support.programs import Command
 
 pytestmark = pytest.mark.stores
 

@@ -8,8 +8,8 @@ import pytest
 from swarmproof.records.histories.operations import read_operations
 from swarmproof.records.run_directory import RUN_JSON
 from tests.end_to_end.small_user import SMALL_USER, latest, run
-from tests.support.leftovers import swarmproof
 from tests.support.processes import ROOT
+from tests.support.programs import swarmproof
 from tests.users.store.small_store import Node, serving
 
 SMALL_TRANSACTIONS = str(ROOT / "tests" / "users" / "store" / "small_transactions.py")

@@ -10,8 +10,9 @@ from swarmproof.core.exit_codes import EXIT_UNKNOWN
 from tests.end_to_end.shorter import run_shorter
 from tests.support.components import require, require_disks
 from tests.support.console import assert_exit
-from tests.support.leftovers import Command, await_nothing_left, swarmproof
+from tests.support.leftovers import await_nothing_left
 from tests.support.processes import process_with, wait_until
+from tests.support.programs import Command, swarmproof
 from tests.support.real_runs import RealRun, count_in
 
 #: Without a run time, the load outlasts the restart, however long that takes.

@@ -1,7 +1,6 @@
 """The metrics of servers and users, as promtool and a real Prometheus see them: equal to what the clients counted."""
 
 import json
-import sys
 from pathlib import Path
 
 import pytest
@@ -10,7 +9,8 @@ from tests.locustfiles.runs import run_locust
 from tests.servers.clients import EnvelopeClient, http_json, http_request
 from tests.supervisor.prometheus.programs import check_metrics, prometheus, query, unused_port
 from tests.support.components import require
-from tests.support.processes import Process, ServerProcess, wait_until
+from tests.support.processes import ServerProcess, wait_until
+from tests.support.programs import LOCUST
 
 # Users that do a known number of toggles and then stay: their metrics settle while they can still be scraped.
 COUNTED = """\
@@ -88,12 +88,10 @@ def test_prometheus_scrapes_what_users_and_device_counted(tmp_path: Path) -> Non
     run_directory.mkdir()
     users_port = unused_port()
     with ServerProcess("f00d", "--metrics-port", "0", "--admin-port", "0") as device:
-        process = Process(
-            [
-                *(sys.executable, "-m", "locust", "-f", str(scenario), "--headless", "-u", str(USERS), "-r", "100"),
-                *("-t", "120s", "--host", f"tcp://127.0.0.1:{device.port}", "--run-dir", str(run_directory / "run")),
-                *("--f00d-metrics-port", str(users_port)),
-            ]
+        process = LOCUST.start(
+            *("-f", str(scenario), "--headless", "-u", str(USERS), "-r", "100"),
+            *("-t", "120s", "--host", f"tcp://127.0.0.1:{device.port}", "--run-dir", str(run_directory / "run")),
+            *("--f00d-metrics-port", str(users_port)),
         )
         try:
             process.wait_for_log("F00D metrics at http://127.0.0.1:", 60)

@@ -7,7 +7,7 @@ import pytest
 
 from swarmproof.records.run_directory import RunDirectory
 from tests.support.components import require_pysyncobj
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 
 pytestmark = pytest.mark.extended
 

@@ -11,7 +11,8 @@ from swarmproof.records.run_directory import RunDirectory
 from tests.end_to_end.shorter import run_unedited
 from tests.support.components import require
 from tests.support.console import assert_exit
-from tests.support.leftovers import Command, await_nothing_left, processes_with
+from tests.support.leftovers import await_nothing_left, processes_with
+from tests.support.programs import Command
 from tests.support.truth.expected import check_named
 
 VERDICTS = {"redis-sentinel": "invalid", "redis-sentinel-wait": "valid"}

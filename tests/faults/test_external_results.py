@@ -4,8 +4,6 @@ import json
 import os
 import socketserver
 import ssl
-import subprocess
-import sys
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -18,6 +16,7 @@ from swarmproof.supervisor.plan.schema import parse_plan
 from swarmproof.targets.network.proxy.answers import Answers
 from swarmproof.targets.network.proxy.http_session import HttpSession
 from tests.support.certificates import make_certificates
+from tests.support.programs import SWARMPROOF
 from tests.targets.network.proxy.http_sessions import GET, OK, rule, session
 
 TOKEN = "x9Kq2LmN8pRs4TuV6wYz1AbC"
@@ -109,13 +108,13 @@ def test_a_run_needs_an_answer_and_shows_no_path(
     )
     seen: list[str] = []
     with service(context, seen) as port:
-        done = subprocess.run(
-            [sys.executable, "-m", "swarmproof", "run", "plan.toml", "--out", "runs"],
+        done = SWARMPROOF.run(
+            "run",
+            "plan.toml",
+            "--out",
+            "runs",
             cwd=tmp_path,
             env=os.environ | {"HOOK": f"{scheme}://localhost:{port}{PATH}"},
-            capture_output=True,
-            text=True,
-            check=False,
         )
     print(done.stdout, done.stderr)
     assert (done.returncode, set(seen)) == (code, set() if code else {PATH})

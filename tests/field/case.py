@@ -25,6 +25,7 @@ from tests.field.applications import APPLICATIONS
 from tests.field.capture import Capture
 from tests.field.comparison import HEALTHY, KILLED, LOSS, Result, Truth, compare
 from tests.field.truth import Rows
+from tests.support.programs import installed
 
 HERE = Path(__file__).resolve().parent
 API, LEDGER, STOCK = "api", "ledger", "stock"
@@ -73,7 +74,7 @@ def _shell(commands: str) -> None:
 def _swarmproof(*arguments: str) -> subprocess.Popen[bytes]:
     print("$ swarmproof", shlex.join(arguments), flush=True)
     env = os.environ | {"PYTHONPATH": str(HERE / "marking")}
-    return subprocess.Popen([Path(sys.executable).with_name("swarmproof"), *arguments], env=env)
+    return installed("swarmproof").popen(*arguments, env=env)
 
 
 def _start_application() -> None:

@@ -11,8 +11,8 @@ import pytest
 
 from swarmproof.records.run.faults import read_faults
 from tests.locustfiles.changed_checkout import serving
-from tests.support.leftovers import swarmproof
 from tests.support.processes import ROOT
+from tests.support.programs import swarmproof
 from tests.support.real_runs import RealRun, real_run
 
 GUIDE = (ROOT / "docs/guides/main-job.md").read_text()

@@ -1,7 +1,6 @@
 """Every scenario with plain Locust against the reference servers, and what users get for their mistakes."""
 
 import socket
-import sys
 import urllib.request
 from collections.abc import Iterator
 from contextlib import ExitStack
@@ -10,7 +9,8 @@ from pathlib import Path
 import pytest
 
 from tests.locustfiles.runs import free_port, run_locust
-from tests.support.processes import ROOT, Process, ServerProcess, wait_until
+from tests.support.processes import ROOT, ServerProcess, wait_until
+from tests.support.programs import LOCUST
 
 SERVERS = ("envelope", "f00d", "websocket_echo", "websocket_rpc", "raft")
 SCHEMES = {"envelope": "tcp", "f00d": "f00d", "websocket_echo": "ws", "websocket_rpc": "ws", "raft_kv": "kv"}
@@ -119,8 +119,8 @@ def test_master_and_workers_divide_the_users_and_workers_learn_the_options(
 ) -> None:
     port = free_port()
     scenario = str(ROOT / "locustfiles" / "envelope.py")
-    command = [sys.executable, "-m", "locust", "-f", scenario, "--worker", "--master-port", str(port)]
-    workers = [Process(command) for _ in range(2)]
+    arguments = ["-f", scenario, "--worker", "--master-port", str(port)]
+    workers = [LOCUST.start(*arguments) for _ in range(2)]
     try:
         master = ("--master", "--master-bind-port", str(port), "--expect-workers", "2", "--enable-rebalancing")
         options = ("--host", hosts["envelope"], "--payload-bytes", "321", *master)
@@ -140,8 +140,8 @@ def test_master_and_workers_divide_the_users_and_workers_learn_the_options(
 def test_the_web_form_shows_the_scenarios_options(hosts: dict[str, str]) -> None:
     port = free_port()
     scenario = str(ROOT / "locustfiles" / "envelope.py")
-    command = [sys.executable, "-m", "locust", "-f", scenario, "--web-host", "127.0.0.1", "--web-port", str(port)]
-    process = Process([*command, "--host", hosts["envelope"]])
+    arguments = ["-f", scenario, "--web-host", "127.0.0.1", "--web-port", str(port)]
+    process = LOCUST.start(*arguments, "--host", hosts["envelope"])
     try:
         process.wait_for_log("Starting Locust")
 

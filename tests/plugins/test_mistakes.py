@@ -15,6 +15,7 @@ from swarmproof.targets.stores.systems import SYSTEMS
 from tests.plugins.page import register, save
 from tests.support.console import assert_exit
 from tests.support.processes import wait_until
+from tests.support.programs import SWARMPROOF
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the fault uses prlimit")
 
@@ -29,8 +30,9 @@ NOTES = ("-o", "workload=notes")
 
 def start(folder, edits, *words):
     env = os.environ | register(save(folder, *edits))
-    command = [sys.executable, "-m", "swarmproof", "run", "notebook.toml", *words]
-    return subprocess.Popen(command, cwd=folder, env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    return SWARMPROOF.popen(
+        "run", "notebook.toml", *words, cwd=folder, env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
+    )
 
 
 def run(folder, edits, *words):

@@ -1,4 +1,4 @@
-"""Tests start real runs through tests/support/real_runs.py, and that works in each way of running."""
+"""Tests start runs through real_runs.py and programs.py in tests/support, which work in each way of running."""
 
 import re
 import sys
@@ -11,13 +11,12 @@ from tests.support.processes import ROOT
 from tests.support.real_runs import RATE, RealRun, count_in, real_run
 from tests.support.truth.harness import table
 
-#: Files from before real_runs.py. Remove a line when you convert its file, and add none.
-OLDER_FILES = Path(__file__).with_name("older_launchers.txt")
-_STARTS = r'"(?:run|try|capacity|explore|shrink)"'
+LAUNCHER = {ROOT / "tests/support/real_runs.py", ROOT / "tests/support/programs.py"}
 COMMAND_LINE = re.compile(
-    rf'"-m",\s*"locust"|"locust",\s*"(?:-f|--headless)"|\*LOCUST\b|"-m",\s*"swarmproof(?:\.commands\.cli)?"(?!,\s*")'
-    rf'|(?:"swarmproof(?:\.commands\.cli)?",|\*SWARMPROOF,|\bswarmproof\(|\bCommand\()\s*(?:\*[(\[])?{_STARTS}'
-    r'(?!.*"--(?:dry-run|help)")'
+    r'"-m",\s*"locust"(?!, "-h")'
+    r'|"-m",\s*"swarmproof(?:\.commands\.cli)?"(?!,\s*"(?!(?:run|try|capacity|explore|shrink)"))'
+    r'|(?:subprocess\.\w+|Process)\(\s*\[\s*"(?:locust|swarmproof)"'
+    r'|executable\)(?:\.with_name\(|\.parent / )"(?:locust|swarmproof)"'
 )
 SCRIPT = """
 import os
@@ -35,17 +34,10 @@ class Client(locust.FastHttpUser if "HTTP" in os.environ else locust.User):
 """
 
 
-def files_with_command_lines() -> set[str]:
-    paths = set((ROOT / "tests").rglob("*.py")) - {Path(__file__), ROOT / "tests/support/real_runs.py"}
-    paths -= set((ROOT / "tests/platforms").glob("*.py"))  # real_runs.py needs Linux
-    paths.remove(ROOT / "tests/end_to_end/healthy/running.py")  # real_runs.py starts only this checkout
-    return {str(path.relative_to(ROOT)) for path in paths if COMMAND_LINE.search(path.read_text())}
-
-
-def test_only_the_older_files_build_the_command_line_of_a_run() -> None:
-    found, older = files_with_command_lines(), set(OLDER_FILES.read_text().split())
-    assert not found - older, "start these runs with tests/support/real_runs.py"
-    assert not older - found, f"remove these from {OLDER_FILES.name}"
+def test_only_the_launcher_builds_the_command_line_of_a_run() -> None:
+    paths = set((ROOT / "tests").rglob("*.py")) - {Path(__file__), *LAUNCHER}
+    paths -= set((ROOT / "tests/platforms").glob("*.py"))  # a suite of its own, for the wheel on Windows and macOS
+    assert [path for path in sorted(paths) if COMMAND_LINE.search(path.read_text())] == []
 
 
 @pytest.mark.parametrize(
@@ -54,9 +46,10 @@ def test_only_the_older_files_build_the_command_line_of_a_run() -> None:
         ('[sys.executable, "-m", "locust", *options]', True),
         ('[sys.executable, "-m", "swarmproof", "run", "plan.toml"]', True),
         ('[sys.executable, "-m", "swarmproof", *words]', True),
-        ('swarmproof(\n    "capacity", plan, directory=folder)', True),
-        ('Command("run", plan, directory=folder)', True),
-        ('swarmproof("run", plan, "--dry-run", directory=folder)', False),
+        ('subprocess.run(\n    ["locust", "--headless"])', True),
+        ('[Path(sys.executable).with_name("swarmproof"), *words]', True),
+        ('swarmproof("run", plan, directory=folder)', False),
+        ('LOCUST.run("--headless", cwd=folder)', False),
         ('[sys.executable, "-m", "swarmproof", "check", run]', False),
         ('real_run(folder, "a.py", command="locust", users=2)', False),
     ],

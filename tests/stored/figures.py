@@ -19,7 +19,7 @@ from typer.testing import CliRunner
 from swarmproof.commands.cli import app
 from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.report.comparison.gate import GateError
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 
 #: Rows are found by these keys, in any order.
 ROW_KEYS = ("name", "check", "operation", "time", "figure", "percentile")

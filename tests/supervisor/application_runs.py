@@ -1,14 +1,14 @@
 """Starts the supervisor on a plan with an application."""
 
-import sys
 from pathlib import Path
 from typing import Any
 
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.supervisor.testbed import Testbed
 from swarmproof.systems.command.config import CommandTable
+from tests.support.programs import SWARMPROOF
 
-RUN = [sys.executable, "-m", "swarmproof", "run", "plan.toml", "--out", "runs"]
+RUN = SWARMPROOF.with_arguments("run", "plan.toml", "--out", "runs")
 
 
 def supervisor(folder: Path, **targets: dict[str, Any]) -> Testbed:

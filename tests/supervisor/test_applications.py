@@ -2,7 +2,6 @@
 
 import json
 import signal
-import subprocess
 from pathlib import Path
 from typing import Any
 from urllib.request import urlopen
@@ -103,7 +102,7 @@ def write_plan(folder: Path, **keys: object) -> None:
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
 def test_a_signal_during_before_leaves_nothing(number: signal.Signals, tmp_path: Path) -> None:
     write_plan(tmp_path, before="sh -c 'sleep 300 & echo $! {files} > new; mv new step; wait'")
-    with subprocess.Popen(RUN, cwd=tmp_path) as process:
+    with RUN.popen(cwd=tmp_path) as process:
         try:
             wait_until((tmp_path / "step").exists, "the `before` step", 60)
             process.send_signal(number)
@@ -118,7 +117,7 @@ def test_a_signal_during_before_leaves_nothing(number: signal.Signals, tmp_path:
 def test_load_env_reaches_workers_and_is_not_stored(tmp_path: Path) -> None:
     write_plan(tmp_path)
     # An option of Locust makes the command import the locustfile before the targets start.
-    done = subprocess.run([*RUN, "--stop-timeout", "30"], cwd=tmp_path, capture_output=True, timeout=180, check=False)
+    done = RUN.run("--stop-timeout", "30", cwd=tmp_path, text=False, timeout=180)
     assert (tmp_path / "seen").exists(), done
     stored = [path.read_bytes() for path in (tmp_path / "runs").rglob("*") if path.is_file()]
     assert SECRET.encode() not in b"".join([done.stdout, done.stderr, *stored])

@@ -15,7 +15,7 @@ from swarmproof.commands.new.plan import plan_text, url_for_classes
 from swarmproof.protocols.default_schemes import SCHEME_OF_CLASS, SCHEME_OF_SCENARIO
 from swarmproof.supervisor.launcher.scenarios import scenario_names
 from tests.load.process.preparation.user_classes import pointed, user
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,8 @@ import pytest
 from swarmproof.judge import judge
 from swarmproof.records.histories.operations import INFO, OK, Operation, read_operations
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
-from tests.support.leftovers import Command, await_nothing_left, processes_with
+from tests.support.leftovers import await_nothing_left, processes_with
+from tests.support.programs import Command
 
 pytestmark = pytest.mark.extended
 

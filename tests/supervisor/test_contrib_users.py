@@ -8,8 +8,8 @@ import pytest
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.supervisor.launcher.last_words import why_not_loaded
-from tests.support.leftovers import swarmproof
 from tests.support.processes import Process
+from tests.support.programs import swarmproof
 
 SERVER = """
 import socketio

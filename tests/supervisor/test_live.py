@@ -7,8 +7,6 @@ import pty
 import re
 import select
 import struct
-import subprocess
-import sys
 import termios
 from pathlib import Path
 from typing import Any
@@ -19,6 +17,7 @@ from rich.console import Console
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.report.text.printer import Printer
 from swarmproof.supervisor.live import LiveProgress
+from tests.support.programs import SWARMPROOF_CLI
 
 ESCAPES = re.compile(r"\x1b\[[?0-9;]*[A-Za-z]")
 RUN_WITHIN_S = 120.0
@@ -120,9 +119,9 @@ def test_on_a_terminal_the_panel_is_seen_and_gone_at_the_end(tmp_path: Path) -> 
     fcntl.ioctl(screen, termios.TIOCSWINSZ, struct.pack("HHHH", 40, 120, 0, 0))
     environment = {**os.environ, "TERM": "xterm-256color"}
     environment.pop("CI", None)
-    program = [sys.executable, "-m", "swarmproof.commands.cli", "run", "envelope", "-u", "2", "-t", "4s"]
-    command = ["setsid", "--ctty", *program, "--fault", "pause envelope @1s for 500ms"]
-    process = subprocess.Popen(command, stdin=terminal, stdout=terminal, stderr=terminal, cwd=tmp_path, env=environment)
+    program = SWARMPROOF_CLI.under("setsid", "--ctty")
+    arguments = ["run", "envelope", "-u", "2", "-t", "4s", "--fault", "pause envelope @1s for 500ms"]
+    process = program.popen(*arguments, stdin=terminal, stdout=terminal, stderr=terminal, cwd=tmp_path, env=environment)
     os.close(terminal)
     raw = bytearray()
     try:

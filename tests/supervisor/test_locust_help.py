@@ -1,30 +1,30 @@
 """`locust -f FILE --help` has the options that the file brings."""
 
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
 from swarmproof.load.locust_adapter.locust_help import asks_for_help
 from tests.support.processes import ROOT
+from tests.support.programs import LOCUST, Program, installed
 
-LOCUST = str(Path(sys.executable).with_name("locust"))
+SCRIPT = installed("locust")
 OURS = ("--run-dir", "--rate", "--threshold", "--web-allowed-hosts")
 
 
-def help_of(*command: str, folder: Path = ROOT) -> subprocess.CompletedProcess[str]:
-    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=60, check=False)
+def help_of(program: Program, *arguments: str, folder: Path = ROOT) -> subprocess.CompletedProcess[str]:
+    done = program.run(*arguments, cwd=folder, timeout=60)
     assert done.returncode == 0, done
     assert "--headless" in done.stdout, "Locust's own are there in any case"
     return done
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("command", [(LOCUST,), (sys.executable, "-m", "locust")], ids=["locust", "python -m locust"])
-def test_the_help_of_a_scenario_shows_our_options(command: tuple[str, ...]) -> None:
+@pytest.mark.parametrize("program", [SCRIPT, LOCUST], ids=["locust", "python -m locust"])
+def test_the_help_of_a_scenario_shows_our_options(program: Program) -> None:
     """When it does not, the distribution was installed before it had this entry point: `make setup`."""
-    done = help_of(*command, "-f", "locustfiles/envelope.py", "--help")
+    done = help_of(program, "-f", "locustfiles/envelope.py", "--help")
     assert all(option in done.stdout for option in OURS)
     assert done.stderr == ""
 
@@ -35,17 +35,17 @@ def test_options_of_somebody_elses_locustfile_are_shown_and_ours_are_not(tmp_pat
         "from locust import events\n"
         "events.init_command_line_parser.add_listener(lambda parser: parser.add_argument('--colour'))\n"
     )
-    shown = help_of(LOCUST, "-h", folder=tmp_path).stdout
+    shown = help_of(SCRIPT, "-h", folder=tmp_path).stdout
     assert "--colour" in shown
     assert "--run-dir" not in shown
 
 
 @pytest.mark.extended
 def test_there_is_help_without_a_locustfile_and_with_a_broken_one(tmp_path: Path) -> None:
-    assert help_of(LOCUST, "--help", folder=tmp_path).stderr == ""
-    assert help_of(LOCUST, "-f", "missing", "--help", folder=tmp_path).stderr == ""
+    assert help_of(SCRIPT, "--help", folder=tmp_path).stderr == ""
+    assert help_of(SCRIPT, "-f", "missing", "--help", folder=tmp_path).stderr == ""
     (tmp_path / "broken.py").write_text("1 / 0\n")
-    told = help_of(LOCUST, "-f", "broken.py", "--help", folder=tmp_path).stderr
+    told = help_of(SCRIPT, "-f", "broken.py", "--help", folder=tmp_path).stderr
     assert told.startswith("broken.py cannot be imported, so its options are missing here: ZeroDivisionError")
 
 

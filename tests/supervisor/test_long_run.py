@@ -6,7 +6,6 @@ Slowed functions stand for the records of many hours, and the limits are shorten
 import re
 import secrets
 import signal
-import sys
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, suppress
 from pathlib import Path
@@ -18,8 +17,9 @@ from swarmproof.core.exit_codes import EXIT_INTERRUPTED, EXIT_TERMINATED, EXIT_U
 from swarmproof.records.run_directory import LATENCY_HLOG, VERDICT_JSON, RunDirectory
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.records.measurements.hlog_reading import read_hlog
-from tests.support.leftovers import MARK, await_nothing_left, swarmproof
+from tests.support.leftovers import MARK, await_nothing_left
 from tests.support.processes import Process, wait_until
+from tests.support.programs import python_code, swarmproof
 
 EXTENDED = pytest.mark.extended
 WITHIN_S = 60
@@ -103,7 +103,7 @@ def start(tmp_path: Path) -> Iterator[Start]:
                 "signal.signal(signal.SIGINT, signal.default_int_handler)\n"
                 f"{supervisor if module == 'swarmproof' else ''}\nrunpy.run_module({module!r}, run_name='__main__')"
             )
-            return stack.enter_context(closing(Process([sys.executable, "-c", program, *arguments], env={MARK: mark})))
+            return stack.enter_context(closing(python_code(program).start(*arguments, env={MARK: mark})))
 
         yield start
         await_nothing_left(mark)

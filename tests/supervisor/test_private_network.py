@@ -3,7 +3,6 @@
 import json
 import os
 import signal
-import subprocess
 import sys
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor, wait
@@ -22,9 +21,9 @@ from swarmproof.targets.runtime.sockets.ports import free_ports, is_free
 from tests.supervisor.fetching_server import exchange
 from tests.support.components import require_clocks, require_disks, require_namespaces, require_rabbitmq
 from tests.support.processes import Process, wait_until
+from tests.support.programs import SWARMPROOF
 
 SERVER = [sys.executable, "-IS", str(Path(__file__).with_name("fetching_server.py"))]
-SWARMPROOF = [sys.executable, "-m", "swarmproof"]
 # An ordinary user id without capabilities, which can still read our files.
 WITHOUT_ROOT = [] if os.geteuid() else ["unshare", "--map-user=1000", "--map-group=1000"]
 WITHIN_S = 90
@@ -80,7 +79,7 @@ def plan(tmp_path: Path) -> Iterator[dict[str, Any]]:
 
 
 def command(folder: Path, *words: str) -> str:
-    done = subprocess.run([*SWARMPROOF, *words], cwd=folder, capture_output=True, text=True, check=False)
+    done = SWARMPROOF.run(*words, cwd=folder)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
 
@@ -102,7 +101,7 @@ def written(folder: Path, plan: dict[str, Any]) -> list[str]:
 @contextmanager
 def started(folder: Path, plan: dict[str, Any], *words: str) -> Iterator[tuple[Process, dict[str, Any]]]:
     """The supervisor and its rows by name. The block must end it, and nothing may be left then."""
-    with closing(Process([*WITHOUT_ROOT, *SWARMPROOF, words[0], *written(folder, plan), *words[1:]])) as process:
+    with closing(SWARMPROOF.under(*WITHOUT_ROOT).start(words[0], *written(folder, plan), *words[1:])) as process:
         while "Ctrl-C" not in process.read_line(WITHIN_S):
             pass
         status = json.loads(command(folder, "status", "--json"))
@@ -241,7 +240,7 @@ def test_a_system_that_forbids_namespaces_is_refused_before_the_run(tmp_path: Pa
     # The limit belongs to the new user namespace.
     forbidding = ["unshare", "-Ur", "sh", "-c", 'echo 0 > /proc/sys/user/max_net_namespaces && exec "$@"', "-"]
     words = ["run", *written(tmp_path, plan), "-t", "5s", "--fault", "partition node 1 @1s"]
-    with closing(Process([*forbidding, *SWARMPROOF, *words])) as process:
+    with closing(SWARMPROOF.under(*forbidding).start(*words)) as process:
         assert process.wait(WITHIN_S) == 3
         assert "sysctl user.max_net_namespaces=" in process.log()
     assert not (tmp_path / "runs").exists()

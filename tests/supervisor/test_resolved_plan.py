@@ -12,7 +12,7 @@ from swarmproof.supervisor.plan.overrides import Overrides, override
 from swarmproof.supervisor.plan.schema import parse_plan
 from swarmproof.supervisor.resolved import ResolvedPlan
 from swarmproof.supervisor.search.explore.candidates import candidates_of
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 
 COUNTING = """
 import runpy, sys

@@ -22,7 +22,7 @@ from swarmproof.records.run_directory import RUN_JSON
 from swarmproof.supervisor.plan.built_in import plan_files
 from tests.supervisor.latest_runs import latest
 from tests.support.console import assert_exit
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 from tests.support.real_runs import RealRun, Result, real_run
 
 FILES = ("run.json", "verdict.json", "report.html", "junit.xml", "latency.hlog", "requests.csv", "progress.jsonl")

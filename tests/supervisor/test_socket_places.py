@@ -7,7 +7,6 @@ import signal
 import socket
 import stat
 import subprocess
-import sys
 import tempfile
 from pathlib import Path
 
@@ -19,10 +18,10 @@ from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.runtime.programs import ServerPrograms
 from swarmproof.targets.runtime.sockets import unix_sockets
 from tests.support.leftovers import await_nothing_left
-from tests.support.processes import ROOT, Process, wait_until
+from tests.support.processes import ROOT, wait_until
+from tests.support.programs import SWARMPROOF
 
 HERE = Path(__file__).parent
-COMMAND = (sys.executable, "-m", "swarmproof")
 
 
 def environment(machine: str, plain_folder: Path | str, **more: str) -> dict[str, str]:
@@ -31,10 +30,7 @@ def environment(machine: str, plain_folder: Path | str, **more: str) -> dict[str
 
 
 def swarmproof(env: dict[str, str], *arguments: str | Path, cwd: Path = ROOT) -> subprocess.CompletedProcess[str]:
-    command = [*COMMAND, *arguments]
-    return subprocess.run(
-        command, env=os.environ | env, cwd=cwd, capture_output=True, text=True, timeout=120, check=False
-    )
+    return SWARMPROOF.run(*arguments, env=os.environ | env, cwd=cwd, timeout=120)
 
 
 def destination(pointer: Path) -> Path:
@@ -48,7 +44,7 @@ def test_commands_reach_the_supervisor_and_a_kill_leaves_no_socket(machine: str,
     long = tmp_path / ("a" * 120)
     (long / "tmp").mkdir(parents=True)
     env = environment(machine, tmp_path, TMPDIR=str(long / "tmp"), SWARMPROOF_TEST_MARK=str(tmp_path))
-    up = Process([*COMMAND, "up", "--links", "raft", "--out", str(long / "runs")], env=env)
+    up = SWARMPROOF.start("up", "--links", "raft", "--out", str(long / "runs"), env=env)
     try:
         while "stop with Ctrl-C" not in up.read_line(90):
             pass

@@ -13,8 +13,8 @@ from swarmproof.supervisor.launcher.last_words import last_words
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.supervisor.latest_runs import last_run
 from tests.support.console import assert_exit
-from tests.support.leftovers import swarmproof
 from tests.support.processes import Process
+from tests.support.programs import swarmproof
 
 FILES = {
     "server.py": """

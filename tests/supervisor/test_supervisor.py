@@ -12,8 +12,9 @@ import pytest
 
 from swarmproof.records.run_directory import CONTROL_SOCKET
 from swarmproof.targets.runtime.sockets.ports import free_ports, is_free
-from tests.support.leftovers import Command, await_nothing_left, processes_with, swarmproof
+from tests.support.leftovers import await_nothing_left, processes_with
 from tests.support.processes import wait_until
+from tests.support.programs import Command, swarmproof
 
 Up = Callable[..., Command]
 

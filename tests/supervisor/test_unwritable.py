@@ -3,7 +3,6 @@
 import errno
 import os
 import resource
-import subprocess
 import sys
 from collections.abc import Callable
 from pathlib import Path
@@ -17,6 +16,7 @@ from swarmproof.report.conclusion import judge_and_publish
 from swarmproof.report.outcome import check_path
 from swarmproof.report.text.printer import Printer
 from tests.support.processes import ROOT
+from tests.support.programs import SWARMPROOF_CLI
 
 FULL = OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
@@ -85,15 +85,13 @@ def test_a_lie_is_told_though_the_report_has_no_room(tmp_path: Path) -> None:
         '[load]\nlocustfile = "envelope"\nusers = 2\nrun_time = "2s"\noptions = { timeout = 1 }\n'
     )
     most_bytes = 1_000_000  # of one file: report.html holds a library of charts
-    done = subprocess.run(
-        [sys.executable, "-m", "swarmproof.commands.cli", "run", str(plan)],
+    done = SWARMPROOF_CLI.run(
+        "run",
+        str(plan),
         cwd=tmp_path,
         env={**os.environ, "PYTHONPATH": str(ROOT), "SWARMPROOF_ZOO": "1"},
         preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (most_bytes, most_bytes)),
-        capture_output=True,
-        text=True,
         timeout=90,
-        check=False,
     )
     assert done.returncode == 1, done.stdout + done.stderr
     assert "verdict INVALID" in done.stdout

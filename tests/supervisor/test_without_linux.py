@@ -9,8 +9,8 @@ import pytest
 
 from swarmproof.supervisor.plan.built_in import plan_files
 from tests.support.console import assert_exit
-from tests.support.leftovers import swarmproof
 from tests.support.processes import ROOT
+from tests.support.programs import swarmproof
 
 pytestmark = pytest.mark.extended
 

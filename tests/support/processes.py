@@ -51,6 +51,11 @@ def wait_until[T](
         time.sleep(poll_s)
 
 
+def bound_to_test() -> list[str]:
+    """Return the words before a command that make it die with this process."""
+    return [sys.executable, "-I", "-S", str(LAUNCHER), str(os.getpid())]
+
+
 class Process:
     """One child process in its own process group; stdout is read here by default, stderr goes to a file."""
 
@@ -67,7 +72,7 @@ class Process:
         self._received = b""
         environment = {**os.environ, "PYTHONPATH": str(ROOT), **(env or {})}
         self.popen = subprocess.Popen(
-            [sys.executable, "-I", "-S", str(LAUNCHER), str(os.getpid()), *self.command],
+            [*bound_to_test(), *self.command],
             stdin=subprocess.DEVNULL,
             stdout=stdout or subprocess.PIPE,
             stderr=self._stderr,

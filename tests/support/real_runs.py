@@ -11,6 +11,8 @@
 
 `served` stands for a count that the product has no part in, such as the lines of a server's log. Give no run time
 unless the test is about one. Time only caps each wait, and reaching the cap fails the test.
+
+A test that must choose the whole command line, the streams or the session uses programs.py.
 """
 
 import json

@@ -28,7 +28,7 @@ def run(folder: Path, network: str = "", users: str = LOCUSTFILE, **keys: Any) -
         require_namespaces()
     (folder / "lines.py").write_text(users)
     (folder / "plan.toml").write_text(plan(network, **keys))
-    return subprocess.run(RUN, cwd=folder, capture_output=True, text=True, timeout=180, check=False)
+    return RUN.run(cwd=folder, timeout=180)
 
 
 @pytest.mark.extended

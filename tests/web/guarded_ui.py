@@ -2,8 +2,6 @@
 
 import os
 import socket
-import subprocess
-import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -13,7 +11,8 @@ from typing import Any
 import requests
 
 from swarmproof.targets.runtime.sockets.ports import free_ports
-from tests.support.processes import LAUNCHER, wait_until
+from tests.support.processes import wait_until
+from tests.support.programs import installed
 
 SCENARIO = str(Path(__file__).with_name("guard_scenario.py"))
 LOCUST = ("locust", "-f", SCENARIO)
@@ -46,22 +45,17 @@ def listens(port: int) -> bool:
 def guarded_ui(folder: Path, *command: str, imports: str = "Ledger", base: str = "", ca: str = "") -> Iterator[Ui]:
     """Importing `Ledger` brings the extension."""
     (port,) = free_ports(1)
-    program = str(Path(sys.executable).with_name(command[0]))
     web = ("--web-host", "127.0.0.1", "--web-port", str(port), *(("--web-base-path", base) if base else ()))
     with (
         (folder / "output.txt").open("w") as output,
-        subprocess.Popen(
-            [sys.executable, "-I", "-S", str(LAUNCHER), str(os.getpid()), program, *command[1:], *web],
+        installed(command[0]).running(
+            *(*command[1:], *web),
             cwd=folder,
             env=os.environ | {"IMPORTS": imports, "SWARMPROOF_WEB_PASSWORD": "tell nobody"},
-            stdin=subprocess.DEVNULL,
             stdout=output,
             stderr=output,
         ) as process,
     ):
-        try:
-            wait_until(lambda: listens(port) or process.poll() is not None, "the web UI", 90.0)
-            assert process.poll() is None, (folder / "output.txt").read_text()
-            yield Ui(folder, port, f"{'https' if ca else 'http'}://127.0.0.1:{port}", base, ca or True)
-        finally:
-            process.kill()
+        wait_until(lambda: listens(port) or process.poll() is not None, "the web UI", 90.0)
+        assert process.poll() is None, (folder / "output.txt").read_text()
+        yield Ui(folder, port, f"{'https' if ca else 'http'}://127.0.0.1:{port}", base, ca or True)

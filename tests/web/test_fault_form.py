@@ -11,8 +11,8 @@ from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
 from tests.support.browser import WITHIN_MS, chromium, keep
 from tests.support.components import require
-from tests.support.leftovers import Command
 from tests.support.processes import wait_until
+from tests.support.programs import Command
 from tests.web.page_actions import answers
 
 PLAN = """

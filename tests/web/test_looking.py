@@ -2,7 +2,6 @@
 
 import json
 import re
-import sys
 from contextlib import closing
 from pathlib import Path
 from typing import Any
@@ -14,7 +13,8 @@ from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import VERDICT_JSON, RunDirectory
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.support.browser import chromium, keep
-from tests.support.processes import Process, wait_until
+from tests.support.processes import wait_until
+from tests.support.programs import LOCUST
 from tests.web.guarded_ui import guarded_ui
 from tests.web.page_actions import answers, live
 
@@ -146,14 +146,14 @@ def open_the_live_page(page: Page) -> None:
 @pytest.mark.timeout(900)  # beside busy loops, Chromium takes minutes
 def test_the_main_job_is_valid_while_every_tab_and_dialog_is_opened(tmp_path: Path) -> None:
     run, port = RunDirectory(tmp_path / "run"), free_ports(1)[0]
-    address, command = f"http://127.0.0.1:{port}", [sys.executable, "-m", "locust", "--web-port", str(port)]
+    address = f"http://127.0.0.1:{port}"
 
     def has_recovered() -> bool:
         now = live(address)
         return any(fault["until"] and now["now"] > fault["until"] + 10 for fault in now["faults"])
 
     with (
-        closing(Process(command, env={"SWARMPROOF_RUN_DIR": str(run.path)})) as locust,
+        closing(LOCUST.start("--web-port", str(port), env={"SWARMPROOF_RUN_DIR": str(run.path)})) as locust,
         chromium(tmp_path / "profile") as browser,
     ):
         wait_until(lambda: answers(address), "the web UI", WITHIN_S)

@@ -10,8 +10,8 @@ from playwright.sync_api import expect
 
 from swarmproof.supervisor.plan.toml import dump_toml
 from tests.support.browser import WITHIN_MS, chromium, keep
-from tests.support.leftovers import Command
 from tests.support.processes import wait_until
+from tests.support.programs import Command
 from tests.targets.lock_cluster import LOCUSTFILE, plan
 from tests.web.page_actions import answers
 

@@ -17,8 +17,9 @@ from playwright.sync_api import Page, expect
 from swarmproof.records.run.faults import FaultRecord, read_faults
 from swarmproof.records.run_directory import RunDirectory
 from tests.support.browser import chromium, keep, nameless, too_faint
-from tests.support.leftovers import Command, await_nothing_left
+from tests.support.leftovers import await_nothing_left
 from tests.support.processes import wait_until
+from tests.support.programs import Command
 from tests.web.page_actions import act, answers, live
 
 pytestmark = pytest.mark.extended

@@ -10,8 +10,8 @@ from playwright.sync_api import Locator, Page, expect
 
 from swarmproof import run_plan
 from tests.support.browser import chromium, keep, nameless, too_faint
-from tests.support.leftovers import Command
 from tests.support.processes import wait_until
+from tests.support.programs import Command
 from tests.web.page_actions import answers, live
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")

@@ -16,7 +16,7 @@ from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.operations import OK, HistoryError
 from swarmproof.records.run_directory import RunDirectory
 from tests.plugins.package.notebook_plugin.checker import NotesChecker
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 from tests.users.store import small_store
 
 Install = Callable[..., None]

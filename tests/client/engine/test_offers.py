@@ -1,11 +1,9 @@
 """`--engine` where users have no engine mode: said in a sentence, and not silently something else."""
 
-import subprocess
-import sys
-
 import pytest
 
 from tests.support.processes import ROOT
+from tests.support.programs import LOCUST
 
 DEADLINE_S = 60
 
@@ -20,9 +18,9 @@ DEADLINE_S = 60
     ],
 )
 def test_engine_is_refused_where_no_user_has_one(scenario: str, host: str, why: str) -> None:
-    command = [sys.executable, "-m", "locust", "-f", f"locustfiles/{scenario}.py", "--headless", "--engine"]
-    command += ["-u", "1", "-t", "1s", "--host", host]
-    done = subprocess.run(command, capture_output=True, text=True, cwd=ROOT, timeout=DEADLINE_S, check=False)
+    arguments = ["-f", f"locustfiles/{scenario}.py", "--headless", "--engine"]
+    arguments += ["-u", "1", "-t", "1s", "--host", host]
+    done = LOCUST.run(*arguments, cwd=ROOT, timeout=DEADLINE_S)
     assert done.returncode == 1
     assert f"locust: error: --engine is not supported for {why}" in done.stderr + done.stdout
     assert "Traceback" not in done.stderr

@@ -9,7 +9,7 @@ import pytest
 from swarmproof.commands.acceptance_tests.election_test import election_test
 from swarmproof.targets.leader_watch import ClusterWatch
 from swarmproof.targets.runtime.sockets.ports import free_ports, is_free
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 
 LINES = [
     r"Starting node 1 on port \d+\.\.\. OK",

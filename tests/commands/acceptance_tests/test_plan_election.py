@@ -11,7 +11,7 @@ from swarmproof.records.run.faults import FaultRecord, append_fault, read_faults
 from swarmproof.records.run.run_info import RunInfo, update_run_info
 from tests.report.made import valid_run
 from tests.support.console import assert_exit
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 
 FAILOVER = {"new_leader_s": 1.0, "first_ack_s": 1.1, "away_s": 8.0}
 

@@ -2,9 +2,10 @@
 
 import os
 import subprocess
-import sys
 from pathlib import Path
 from typing import NamedTuple
+
+from tests.support.programs import module
 
 DEADLINE_S = 200.0
 
@@ -46,15 +47,7 @@ def write_new(kind: str, parent: Path) -> Written:
     return Written(kind, parent / name, files, main)
 
 
-def run(*command: str, directory: Path) -> subprocess.CompletedProcess[str]:
+def run(name: str, *arguments: str, directory: Path) -> subprocess.CompletedProcess[str]:
     """With the installed packages only: without this repository on the path."""
     environment = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
-    return subprocess.run(
-        [sys.executable, "-m", *command],
-        cwd=directory,
-        env=environment,
-        capture_output=True,
-        text=True,
-        timeout=DEADLINE_S,
-        check=False,
-    )
+    return module(name).run(*arguments, cwd=directory, env=environment, timeout=DEADLINE_S)

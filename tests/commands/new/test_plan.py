@@ -11,7 +11,7 @@ from swarmproof.commands.new.plan import plan_text, write_plan
 from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.supervisor.plan.schema import load_plan
 from tests.support.console import assert_exit
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 from tests.support.real_runs import real_run
 
 SCRIPT = "from locust import HttpUser\n\n\nclass Page(HttpUser):\n    host = 'http://localhost:8123/api'\n"

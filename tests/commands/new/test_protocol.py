@@ -9,8 +9,8 @@ import pytest
 
 from swarmproof.commands.new.protocol import CONTENTS, NewFilesError, check_name
 from tests.commands.new.elsewhere import run, write_new
-from tests.support.leftovers import swarmproof
 from tests.support.processes import ROOT, Process
+from tests.support.programs import swarmproof
 
 
 @pytest.fixture(scope="module")

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 
 # Two runs of 6 s and their processes; a starved machine takes several times that.
 WITHIN_S = 280

@@ -5,7 +5,6 @@ import json
 import os
 import re
 import shutil
-import subprocess
 import sys
 import tomllib
 from pathlib import Path
@@ -16,8 +15,8 @@ import requests
 
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.core.redaction.outputs import files_in, output_of
-from tests.support.leftovers import swarmproof
 from tests.support.processes import ROOT, wait_until
+from tests.support.programs import SWARMPROOF, swarmproof
 
 BASIC = base64.b64encode(b"ann:Canary7host").decode()
 CANARY = re.compile(rf"Canary[7N]\w*|{BASIC}|{b'Canary7'.hex()}|{b'Canary7'.hex(' ')}")
@@ -178,12 +177,14 @@ def test_no_canary_is_in_any_output(tmp_path: Path) -> None:
     (shop,) = free_ports(1)
     variables = {"PYTHON": sys.executable, "SHOP_PORT": str(shop), "PYTHONPATH": str(ROOT)}
     variables |= {"LICENCE": "Canary7variable", "ADMIN_TOKEN": "Canary7faultvariable"}
-    command = [sys.executable, "-m", "swarmproof", "run", "plan.toml", "--web", "--out", "out"]
-    command += ["-o", "client_secret=Canary7typed", "-o", "extra_header=Authorization: Bearer Canary7header"]
-    command += ["-o", "web_base_path=/canaries", "--markdown", "out/summary.md"]
+    arguments = ["run", "plan.toml", "--web", "--out", "out"]
+    arguments += ["-o", "client_secret=Canary7typed", "-o", "extra_header=Authorization: Bearer Canary7header"]
+    arguments += ["-o", "web_base_path=/canaries", "--markdown", "out/summary.md"]
     with (
         (out / "console").open("w") as console,
-        subprocess.Popen(command, cwd=tmp_path, env=os.environ | variables, stdout=console, stderr=console) as process,
+        SWARMPROOF.popen(
+            *arguments, cwd=tmp_path, env=os.environ | variables, stdout=console, stderr=console
+        ) as process,
     ):
         try:
             url = wait_until(lambda: WEB_UI.search((out / "console").read_text()), "the web UI", 60)[1]

@@ -8,7 +8,7 @@ from swarmproof import run_plan
 from swarmproof.core.redaction.logs import redact_lines
 from swarmproof.supervisor.api.errors import RunError
 from tests.core.redaction.outputs import files_in, output_of, showing
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 
 SERVER = """
 import http.server, os, sys

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from swarmproof.targets.runtime.sockets.loopback import accepts
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.end_to_end.game_day import server
-from tests.support import leftovers
+from tests.support import programs
 from tests.support.processes import wait_until
 from tests.support.real_runs import LOOPBACK, RealRun
 
@@ -62,7 +62,7 @@ def fail_over(run, url):
 
 
 def swarmproof(run, *words):
-    done = leftovers.swarmproof(*map(str, words), directory=run.folder)
+    done = programs.swarmproof(*map(str, words), directory=run.folder)
     print(*words, "\n", done.stdout[:3000], done.stderr)
     return done
 

@@ -18,6 +18,7 @@ from tests.end_to_end.healthy import scripts, server
 from tests.end_to_end.healthy.case import Case, Outcome, Result, ShippedPlan
 from tests.end_to_end.healthy.deciding import flaws_in_log
 from tests.support.processes import STOP_DEADLINE_S, Process
+from tests.support.programs import installed
 
 #: The longest case takes about a minute, and a shipped plan a few.
 RUN_DEADLINE_S = {Case: 180, ShippedPlan: 900}
@@ -73,10 +74,10 @@ def _exit_code(command: list[str], checkout: Path, folder: Path, deadline_s: flo
     programs = checkout / ".venv/bin"
     env = {name: value for name, value in os.environ.items() if not name.startswith(("PYTHON", "LOCUST_"))}
     env["PATH"] = os.pathsep.join([str(programs), *os.get_exec_path(), "/usr/sbin"])
-    command = [str(programs / command[0]), *command[1:]]
+    program = installed(command[0], programs)
     with (folder / CONSOLE).open("w") as console:
-        process = subprocess.Popen(
-            command, cwd=folder, env=env, stdin=subprocess.DEVNULL, stdout=console, stderr=console
+        process = program.popen(
+            *command[1:], cwd=folder, env=env, stdin=subprocess.DEVNULL, stdout=console, stderr=console
         )
     try:
         return process.wait(deadline_s)

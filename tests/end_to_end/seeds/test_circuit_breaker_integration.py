@@ -1,7 +1,6 @@
 """Seed 002, "Circuit Breaker Integration": a server dies under load and comes back; the breaker's way through it."""
 
 import json
-import sys
 from itertools import pairwise
 from pathlib import Path
 from typing import Any
@@ -12,7 +11,8 @@ from swarmproof.records.measurements.breakers import read_breakers
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report import render_report
 from tests.servers.tool_clients import TOKEN
-from tests.support.processes import ROOT, Process, ServerProcess, wait_until
+from tests.support.processes import ROOT, ServerProcess, wait_until
+from tests.support.programs import LOCUST
 
 TOKEN_ENV = {"SWARMPROOF_TOKEN": TOKEN}
 
@@ -32,12 +32,12 @@ def test_breaker_transitions_with_real_connection_failures(tmp_path: Path) -> No
     token_file.write_text(TOKEN)
     run = tmp_path / "run"
     first = ServerProcess("websocket_tools", "--no-limits", env=TOKEN_ENV)
-    command = [sys.executable, "-m", "locust", "-f", str(ROOT / "locustfiles" / "websocket_tools.py"), "--headless"]
-    command += ["-u", "4", "-r", "100", "-t", "60s", "--only-summary", "--run-dir", str(run)]
-    command += ["--host", f"ws://127.0.0.1:{first.port}", "--token-file", str(token_file), "--breaker"]
-    command += ["--breaker-reset", "1", "--connect-deadline", "0.2", "--json-file", str(tmp_path / "stats")]
+    arguments = ["-f", str(ROOT / "locustfiles" / "websocket_tools.py"), "--headless"]
+    arguments += ["-u", "4", "-r", "100", "-t", "60s", "--only-summary", "--run-dir", str(run)]
+    arguments += ["--host", f"ws://127.0.0.1:{first.port}", "--token-file", str(token_file), "--breaker"]
+    arguments += ["--breaker-reset", "1", "--connect-deadline", "0.2", "--json-file", str(tmp_path / "stats")]
     try:
-        load = Process(command)
+        load = LOCUST.start(*arguments)
         try:
             wait_until(lambda: (run / "progress.jsonl").exists() and (run / "progress.jsonl").stat().st_size, "load")
             first.kill()
@@ -81,15 +81,15 @@ def test_breaker_in_engine_mode_goes_the_same_way(name: str, depth: int, tmp_pat
     run = tmp_path / "run"
     scheme = "ws" if name.startswith("websocket") else "tcp"
     first = ServerProcess(name)
-    command = [sys.executable, "-m", "locust", "-f", str(ROOT / "locustfiles" / f"{name}.py"), "--headless", "--engine"]
-    command += ["-u", "4", "-r", "100", "-t", "60s", "--only-summary", "--run-dir", str(run), "--depth", str(depth)]
-    command += ["--host", f"{scheme}://127.0.0.1:{first.port}", "--breaker", "--breaker-reset", "0.3"]
+    arguments = ["-f", str(ROOT / "locustfiles" / f"{name}.py"), "--headless", "--engine"]
+    arguments += ["-u", "4", "-r", "100", "-t", "60s", "--only-summary", "--run-dir", str(run), "--depth", str(depth)]
+    arguments += ["--host", f"{scheme}://127.0.0.1:{first.port}", "--breaker", "--breaker-reset", "0.3"]
     if name == "f00d":
-        command += ["--f00d-connections", "reuse"]
+        arguments += ["--f00d-connections", "reuse"]
     else:
-        command += ["--connect-deadline", "0.2"]
+        arguments += ["--connect-deadline", "0.2"]
     try:
-        load = Process(command)
+        load = LOCUST.start(*arguments)
         try:
             wait_until(lambda: (run / "progress.jsonl").exists() and (run / "progress.jsonl").stat().st_size, "load")
             first.kill()

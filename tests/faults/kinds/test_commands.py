@@ -25,8 +25,8 @@ from swarmproof.targets.shell import expand_for_shell
 from tests.faults.kinds.deploy_plans import plan
 from tests.faults.kinds.deploy_runs import Run
 from tests.support.console import assert_exit
-from tests.support.leftovers import swarmproof
 from tests.support.processes import Process, ServerProcess, wait_until
+from tests.support.programs import swarmproof
 
 Strike = Callable[[str], FaultRecord]
 LOAD = '[load]\nlocustfile = "envelope"\n'

@@ -4,7 +4,6 @@ import contextlib
 import os
 import re
 import shutil
-import subprocess
 import sys
 from collections.abc import Callable
 from pathlib import Path
@@ -35,6 +34,7 @@ from tests.faults.conftest import Harness
 from tests.judge.outages.cases.curves import Load
 from tests.support.components import require_disks
 from tests.support.processes import process_with, wait_until
+from tests.support.programs import SWARMPROOF
 
 # Writes ten lines and syncs them; a careless one then goes on without a sync, a busy one with a sync after each.
 WRITER = """
@@ -221,8 +221,7 @@ def test_without_a_compiler_nothing_starts_and_the_package_is_named(tmp_path: Pa
     plan = 'claims = "no lost writes"\n[[target]]\nkind = "raft"\n[load]\nlocustfile = "raft_kv"\nrun_time = "5s"\n'
     (tmp_path / "plan.toml").write_text(plan + '[[fault]]\nkind = "power"\ntarget = "all"\nat = "1s"\n')
     environment = {**os.environ, "PATH": str(tmp_path), "XDG_CACHE_HOME": str(tmp_path / "cache")}
-    command = [sys.executable, "-m", "swarmproof", "run", "plan.toml", "--out", "runs"]
-    done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
+    done = SWARMPROOF.run("run", "plan.toml", "--out", "runs", cwd=tmp_path, env=environment)
     assert done.returncode == EXIT_HARNESS
     assert "error: cannot start raft with disk" in done.stderr
     assert "install gcc" in done.stderr

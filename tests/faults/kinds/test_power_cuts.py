@@ -8,7 +8,7 @@ from swarmproof.core.exit_codes import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
 from tests.support.components import require_disks
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 
 APP = """
 import os, sys, threading, time

@@ -14,7 +14,7 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.supervisor.plan.errors import PlanError
 from swarmproof.supervisor.plan.overrides import Overrides, override
 from swarmproof.supervisor.plan.schema import parse_plan
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 
 S = 10**9
 PLAN = f"""

@@ -1,7 +1,6 @@
 """Every row goes to one user of the whole fleet, in Locust as it is, also when a worker dies."""
 
 import signal
-import sys
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import ExitStack, closing
@@ -11,9 +10,9 @@ import pytest
 
 from tests.locustfiles.runs import free_port, run_locust
 from tests.support.processes import Process, ServerProcess, wait_until
+from tests.support.programs import LOCUST
 
 SCENARIO = str(Path(__file__).with_name("feed_scenario.py"))
-LOCUST = [sys.executable, "-m", "locust", "-f", SCENARIO]
 ROWS = 300
 USERS = 40
 
@@ -31,7 +30,7 @@ class Fleet:
 
     def start(self, *options: str, **environment: str) -> Process:
         environment = {"ACCOUNTS": str(self.accounts), "TAKEN": str(self._taken)} | environment
-        return self._stack.enter_context(closing(Process([*LOCUST, *options], env=environment)))
+        return self._stack.enter_context(closing(LOCUST.start("-f", SCENARIO, *options, env=environment)))
 
     def master(self, **environment: str) -> Process:
         options = ("--master", "--master-bind-port", self._port, "--headless", "--expect-workers", "2")

@@ -20,6 +20,7 @@ from typing import Self
 
 from tests.support.components import missing, require
 from tests.support.processes import Process, wait_until
+from tests.support.programs import Program
 
 PREFIX = "swarmtest"
 SUBNET = "10.213.77"
@@ -65,14 +66,15 @@ class Host:
         ip("-n", self.namespace, "link", "set", "eth0", "up")
         ip("-n", self.namespace, "link", "set", "lo", "up")
 
-    def start(self, command: Sequence[str], *, clock_s: int = 0, own_disk: Path | None = None) -> Process:
+    def start(self, command: Program | Sequence[str], *, clock_s: int = 0, own_disk: Path | None = None) -> Process:
         """Start a process on this host. `own_disk`: a folder that is empty there, and seen by nobody else."""
         prefix = ["ip", "netns", "exec", self.namespace]
         if clock_s or own_disk is not None:
             prefix += ["unshare", "--mount", "--time", "--monotonic", str(clock_s), "--fork", "--kill-child"]
             mount = f"mount -t tmpfs tmpfs {own_disk} && " if own_disk is not None else ""
             prefix += ["sh", "-c", f'{mount}exec "$@"', "sh"]
-        process = Process([*prefix, *command])
+        program = command if isinstance(command, Program) else Program(tuple(command))
+        process = program.under(*prefix).start()
         self.processes.append(process)
         return process
 

@@ -10,7 +10,7 @@ import subprocess
 import sys
 from collections import Counter
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -21,10 +21,10 @@ import pytest
 
 import swarmproof
 from swarmproof.targets.runtime.sockets.ports import free_ports
-from tests.support.processes import LAUNCHER, ROOT
+from tests.support.processes import ROOT
+from tests.support.programs import installed
 
 SCENARIO = str(Path(__file__).with_name("options_scenario.py"))
-PROGRAMS = Path(sys.executable).parent
 WITHIN_S = 120
 #: With a stop timeout no request is in flight at the end, so the counts are exact.
 LOAD = ("-u", "2", "-r", "10", "-t", "3s", "--stop-timeout", "10")
@@ -40,23 +40,16 @@ class Runner:
     host: str
     received: list[str]
 
-    @contextmanager
-    def start(self, *arguments: str) -> Iterator[subprocess.Popen[str]]:
-        program = ["locust", "-f"] if self.is_plain else ["swarmproof", "run"]
-        command = [str(PROGRAMS / program[0]), program[1], SCENARIO, *arguments]
-        with subprocess.Popen(
-            [sys.executable, "-I", "-S", str(LAUNCHER), str(os.getpid()), *command],
+    def start(self, *arguments: str) -> AbstractContextManager[subprocess.Popen[str]]:
+        name, first = ("locust", "-f") if self.is_plain else ("swarmproof", "run")
+        return installed(name).running(
+            *(first, SCENARIO, *arguments),
             cwd=self.folder,
             env=os.environ | {"EXTENSION": "1" if self.is_plain else ""},
-            stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
             text=True,
-        ) as process:
-            try:
-                yield process
-            finally:
-                process.kill()
+        )
 
     def run(self, *arguments: str, code: int = 0) -> tuple[str, str]:
         """Standard output and standard error."""

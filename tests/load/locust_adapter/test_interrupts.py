@@ -1,9 +1,8 @@
 """Every Ctrl-C reaches Locust's main greenlet, also a second one during the shutdown."""
 
-import subprocess
-import sys
-
 import pytest
+
+from tests.support.programs import LOCUST
 
 SCRIPT = """
 import os, signal, gevent, locust
@@ -32,6 +31,5 @@ def interrupt_again(**_):
 @pytest.mark.further
 def test_an_interrupt_ends_no_other_greenlet(tmp_path):
     (tmp_path / "locustfile.py").write_text(SCRIPT)
-    command = [sys.executable, "-m", "locust", "--headless", "-t", "60s"]
-    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=120, check=True)
+    done = LOCUST.run("--headless", "-t", "60s", cwd=tmp_path, timeout=120, check=True)
     assert done.stdout.splitlines() == ["the greenlet went on"] * 2 + ["the shutdown was interrupted"], done.stderr

@@ -1,9 +1,8 @@
 """A slow import takes nothing from the run time, even where Locust's own timer counts it."""
 
-import subprocess
-import sys
-
 import pytest
+
+from tests.support.programs import LOCUST
 
 SCRIPT = """
 import gevent.monkey, locust
@@ -23,6 +22,5 @@ class Late(locust.User):
 @pytest.mark.extended
 def test_a_slow_import_does_not_shorten_the_load(tmp_path):
     (tmp_path / "locustfile.py").write_text(SCRIPT)
-    command = [sys.executable, "-m", "locust", "--headless", "-t", "2s"]
-    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=120, check=True)
+    done = LOCUST.run("--headless", "-t", "2s", cwd=tmp_path, timeout=120, check=True)
     assert "ran a task" in done.stdout

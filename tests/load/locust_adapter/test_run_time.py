@@ -6,9 +6,7 @@ The truth is the time of each task, which the users write down themselves.
 import json
 import os
 import subprocess
-import sys
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, suppress
 from pathlib import Path
 from urllib.request import Request, urlopen
 
@@ -19,7 +17,8 @@ from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.targets.runtime.sockets.ports import free_ports
-from tests.support.processes import LAUNCHER, wait_until
+from tests.support.processes import wait_until
+from tests.support.programs import installed
 from tests.support.real_runs import real_run
 
 pytestmark = pytest.mark.slow
@@ -80,23 +79,12 @@ LOAD = ("-u", "2", "-r", "10", "-t", f"{RUN_TIME_S}s")
 extended = pytest.mark.extended
 
 
-@contextmanager
-def started(folder: Path, program: str, *arguments: str, **variables: str) -> Iterator[subprocess.Popen[str]]:
+def started(
+    folder: Path, program: str, *arguments: str, **variables: str
+) -> AbstractContextManager[subprocess.Popen[str]]:
     (folder / "scenario.py").write_text(SCENARIO)
-    command = [str(Path(sys.executable).with_name(program)), *arguments]
-    with subprocess.Popen(
-        [sys.executable, "-I", "-S", str(LAUNCHER), str(os.getpid()), *command],
-        cwd=folder,
-        env=os.environ | variables,
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-    ) as process:
-        try:
-            yield process
-        finally:
-            process.kill()
+    streams = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True}
+    return installed(program).running(*arguments, cwd=folder, env=os.environ | variables, **streams)
 
 
 def exit_code(folder: Path, *command: str, **variables: str) -> int:

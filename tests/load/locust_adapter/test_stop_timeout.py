@@ -1,7 +1,6 @@
 """With `--stop-timeout`, no task is cut off, even if a user's think time ends just as it is stopped."""
 
-import subprocess
-import sys
+from tests.support.programs import LOCUST
 
 SCRIPT = """
 import pathlib, time
@@ -33,6 +32,6 @@ def count(**_):
 def test_a_user_that_is_being_stopped_begins_no_task(tmp_path):
     (tmp_path / "locustfile.py").write_text(SCRIPT)
     load = ["--headless", "-u", "200", "-r", "200", "-t", "1s", "--stop-timeout", "20", "--threshold", "max < 60s"]
-    subprocess.run([sys.executable, "-m", "locust", *load], cwd=tmp_path, check=False)
+    LOCUST.run(*load, cwd=tmp_path, capture_output=False)
     begun, ended = map(int, (tmp_path / "counts").read_text().split())
     assert begun == ended > 0

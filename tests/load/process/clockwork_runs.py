@@ -2,13 +2,13 @@
 
 import os
 import subprocess
-import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.support.processes import ROOT
+from tests.support.programs import LOCUST
 from tests.support.real_runs import real_run
 
 SCENARIO = Path(__file__).with_name("clockwork.py")
@@ -18,8 +18,11 @@ PLAIN = {"command": "locust", "rate": None}
 
 @contextmanager
 def locust(folder: Path, *arguments: str, **environment: str) -> Iterator[subprocess.Popen[str]]:
-    process = subprocess.Popen(
-        [sys.executable, "-m", "locust", "-f", str(SCENARIO), "--only-summary", *arguments],
+    process = LOCUST.popen(
+        "-f",
+        str(SCENARIO),
+        "--only-summary",
+        *arguments,
         cwd=folder,
         env={**os.environ, "PYTHONPATH": str(ROOT), **environment},
         stdout=subprocess.PIPE,

@@ -2,8 +2,6 @@
 
 import os
 import re
-import subprocess
-import sys
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -20,6 +18,7 @@ from swarmproof.load.process.measuring.generator_health import CPU_SHARE_LIMIT, 
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.support.processes import ROOT
+from tests.support.programs import LOCUST
 
 SCENARIO = Path(__file__).with_name("clockwork.py")
 #: A loop that sleeps goes round some times in a sleep, for its timers; this is what it needs a minute for.
@@ -148,10 +147,10 @@ def test_it_ends_with_the_test(tmp_path: Path) -> None:
 
 def polled_in_a_run(folder: Path, *arguments: str) -> dict[str, list[int]]:
     """What each process had spent on polling at the end of the test, and at its own."""
-    command = [sys.executable, "-m", "locust", "-f", str(SCENARIO), "--only-summary", *arguments]
-    command += ["--run-dir", str(folder / "run")]
+    words = ["-f", str(SCENARIO), "--only-summary", *arguments]
+    words += ["--run-dir", str(folder / "run")]
     environment = {**os.environ, "PYTHONPATH": str(ROOT), "CLOCKWORK_WATCHES_ITS_CPU": "yes"}
-    done = subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True, timeout=90, check=False)
+    done = LOCUST.run(*words, cwd=ROOT, env=environment, timeout=90)
     said = done.stdout + done.stderr
     assert done.returncode == 0, said
     assert "CPU usage" not in said

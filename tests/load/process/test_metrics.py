@@ -4,7 +4,6 @@ import os
 import re
 import signal
 import socket
-import sys
 import urllib.request
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -32,6 +31,7 @@ from tests.servers.clients import http_request
 from tests.supervisor.prometheus.programs import check_metrics, prometheus, query, unused_port
 from tests.support.components import require
 from tests.support.processes import ROOT, Process, wait_until
+from tests.support.programs import LOCUST
 
 SCENARIO = Path(__file__).with_name("clockwork.py")
 USERS, TICKS = 4, 25
@@ -50,17 +50,15 @@ def on_init(environment, **_):
 def fleet(folder: Path, *options: str, workers: int = 2, **environment: str) -> Iterator[tuple[Process, RunDirectory]]:
     """A master and workers, and the run directory that they will write into."""
     run, port = RunDirectory(folder / "run"), str(free_port())
-    locust = [sys.executable, "-m", "locust", "-f", str(SCENARIO), "--only-summary"]
+    locust = LOCUST.with_arguments("-f", SCENARIO, "--only-summary")
     processes = [
-        Process(
-            [
-                *(*locust, "--master", "--master-bind-host", "127.0.0.1", "--master-bind-port", port),
-                *("--expect-workers", str(workers), "--enable-rebalancing", "--run-dir", str(run.path), *options),
-            ],
+        locust.start(
+            *("--master", "--master-bind-host", "127.0.0.1", "--master-bind-port", port),
+            *("--expect-workers", str(workers), "--enable-rebalancing", "--run-dir", str(run.path), *options),
             env=environment,
         )
     ]
-    processes += [Process([*locust, "--worker", "--master-port", port], env=environment) for _ in range(workers)]
+    processes += [locust.start("--worker", "--master-port", port, env=environment) for _ in range(workers)]
     try:
         yield processes[0], run
     finally:
@@ -198,7 +196,7 @@ def test_a_worker_that_hangs_is_counted_as_lost(tmp_path: Path) -> None:
 def test_the_web_ui_has_the_metrics_at_its_own_path(tmp_path: Path, base: str) -> None:
     port = free_port()
     options = ["--web-host", "127.0.0.1", "--web-port", str(port), *(["--web-base-path", base] if base else [])]
-    locust = Process([sys.executable, "-m", "locust", "-f", str(SCENARIO), *options], env={"HOME": str(tmp_path)})
+    locust = LOCUST.start("-f", str(SCENARIO), *options, env={"HOME": str(tmp_path)})
     try:
         locust.wait_for_log("Starting web interface", 60)
 
@@ -223,7 +221,7 @@ def test_a_login_also_guards_the_metrics(tmp_path: Path) -> None:
     scenario.write_text(GUARDED)
     port = free_port()
     options = ("--web-host", "127.0.0.1", "--web-port", str(port), "--web-login")
-    locust = Process([sys.executable, "-m", "locust", "-f", str(scenario), *options], env={"PYTHONPATH": str(ROOT)})
+    locust = LOCUST.start("-f", str(scenario), *options, env={"PYTHONPATH": str(ROOT)})
     try:
 
         def answer() -> Any:
@@ -244,7 +242,7 @@ def test_a_port_that_is_taken_is_one_sentence_and_the_run_goes_on(tmp_path: Path
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = str(taken.getsockname()[1])
         options = ("--headless", "-u", "1", "-t", "1s", "--run-dir", str(tmp_path / "run"), "--metrics-port", port)
-        locust = Process([sys.executable, "-m", "locust", "-f", str(SCENARIO), *options])
+        locust = LOCUST.start("-f", str(SCENARIO), *options)
         try:
             assert locust.wait(60) == 0
             assert f"cannot serve metrics at 127.0.0.1:{port}" in locust.log()

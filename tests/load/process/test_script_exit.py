@@ -1,14 +1,12 @@
 """No listener can skip the verdict or replace a bad one with exit code 0."""
 
 import json
-import subprocess
-import sys
 
 import pytest
 
 from swarmproof.records.run_directory import VERDICT_JSON
 from swarmproof.targets.runtime.sockets.ports import free_ports
-from tests.support.leftovers import swarmproof
+from tests.support.programs import LOCUST, swarmproof
 
 SCRIPT = """
 import atexit, os, sys
@@ -45,8 +43,8 @@ def listener(event, action):
 
 def run(folder, text, *options):
     (folder / "script.py").write_text(text)
-    command = [sys.executable, "-m", "locust", "-f", "script.py", "--headless", "-u1", "-t1", "--run-dir", "run"]
-    return subprocess.run([*command, *options], cwd=folder, capture_output=True, text=True, timeout=90, check=False)
+    arguments = ["-f", "script.py", "--headless", "-u1", "-t1", "--run-dir", "run"]
+    return LOCUST.run(*arguments, *options, cwd=folder, timeout=90)
 
 
 def checks(folder):

@@ -12,6 +12,7 @@ from swarmproof.targets.runtime.sockets.loopback import accepts
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.support.components import require_namespaces
 from tests.support.processes import ROOT, ServerProcess, wait_until
+from tests.support.programs import LOCUST
 from tests.support.real_runs import RealRun
 
 FILES_AT_MOST = 48
@@ -21,11 +22,11 @@ FILES_AT_MOST = 48
 def test_users_without_a_descriptor_leave_the_run_unknown_and_the_reason_is_told(tmp_path: Path) -> None:
     run = RunDirectory(tmp_path / "run")
     with ServerProcess("envelope") as server:
-        command = [sys.executable, "-m", "locust", "-f", str(ROOT / "locustfiles" / "envelope.py"), "--headless"]
-        command += ["-u", "60", "-r", "60", "-t", "2s", "--run-dir", str(run.path)]
-        command += ["--host", f"tcp://127.0.0.1:{server.address[1]}"]
-        limited = ["bash", "-c", f'ulimit -n {FILES_AT_MOST}; exec "$@"', "bash", *command]
-        subprocess.run(limited, cwd=ROOT, capture_output=True, timeout=60, check=False)
+        arguments = ["-f", str(ROOT / "locustfiles" / "envelope.py"), "--headless"]
+        arguments += ["-u", "60", "-r", "60", "-t", "2s", "--run-dir", str(run.path)]
+        arguments += ["--host", f"tcp://127.0.0.1:{server.address[1]}"]
+        limited = LOCUST.under("bash", "-c", f'ulimit -n {FILES_AT_MOST}; exec "$@"', "bash")
+        limited.run(*arguments, cwd=ROOT, text=False, timeout=60)
     verdict = judge(run)
     assert verdict.exit_code == 2, verdict.to_json()
     assert verdict.check("protocol").verdict == "valid", "those that could run had their replies"

@@ -1,7 +1,6 @@
 """What is recorded of a load agrees with the server's own log, however the run ends."""
 
 import os
-import sys
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import ExitStack, closing
@@ -16,7 +15,7 @@ from swarmproof.judge import judge
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RUN_JSON
 from tests.locustfiles.runs import free_port, run_locust
-from tests.support.processes import Process
+from tests.support.programs import LOCUST
 
 SCENARIO = str(Path(__file__).with_name("endings_scenario.py"))
 SKEWED = str(Path(__file__).with_name("skewed_scenario.py"))
@@ -117,8 +116,8 @@ def test_workers_with_wrong_wall_clocks_issue_their_share(server: Server, tmp_pa
     port = str(free_port())
     with ExitStack() as workers:
         for skew_s in ("-30", "3600"):
-            command = [sys.executable, "-m", "locust", "-f", SKEWED, "--worker", "--master-port", port]
-            workers.enter_context(closing(Process(command, env={**os.environ, "SKEW_S": skew_s})))
+            arguments = ["-f", SKEWED, "--worker", "--master-port", port]
+            workers.enter_context(closing(LOCUST.start(*arguments, env={**os.environ, "SKEW_S": skew_s})))
         master = ["--master", "--master-bind-host", "127.0.0.1", "--master-bind-port", port, "--expect-workers", "2"]
         result = run_locust(SKEWED, tmp_path, server.option, *master, "--rate", "10", users=80, seconds=5)
     load = result.run.read_json(RUN_JSON)["load"]

@@ -30,8 +30,8 @@ from swarmproof.records.service.control_counts import UnaskedReply, control_coun
 from tests.load.script.pages import SLOW_S, pages
 from tests.locustfiles.runs import run_locust
 from tests.support.console import assert_exit
-from tests.support.leftovers import swarmproof
 from tests.support.processes import ServerProcess
+from tests.support.programs import swarmproof
 
 SCENARIO = str(Path(__file__).with_name("stock_scenario.py"))
 

@@ -1,12 +1,12 @@
 """Users that die of one cause print one traceback, and are counted."""
 
 import subprocess
-import sys
 
 import pytest
 
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.support.console import answers_in
+from tests.support.programs import module
 
 SCRIPT = """
 from locust import User, constant, task
@@ -42,9 +42,9 @@ FURTHER = [f"{PLAN} --workers 2", FLEET, f"{LOCUST} --details", f"{PLAN} --detai
 @pytest.mark.parametrize("command", [LOCUST, *(pytest.param(words, marks=pytest.mark.extended) for words in FURTHER)])
 def test_a_traceback_is_printed_once(tmp_path, command):
     (tmp_path / "users.py").write_text(SCRIPT)
-    words = f"{command} -u 20 -r 20 -t 2s --threshold p99<1s".replace("PORT", str(*free_ports(1))).split()
+    name, *words = f"{command} -u 20 -r 20 -t 2s --threshold p99<1s".replace("PORT", str(*free_ports(1))).split()
     streams = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-    done = subprocess.run([sys.executable, "-m", *words], cwd=tmp_path, text=True, timeout=90, check=False, **streams)
+    done = module(name).run(*words, cwd=tmp_path, timeout=90, **streams)
     output = done.stdout
     (tmp_path / "output.txt").write_text(output)
     assert done.returncode == 2, output

@@ -6,7 +6,6 @@ import os
 import signal
 import statistics
 import subprocess
-import sys
 import urllib.request
 from collections import defaultdict
 from collections.abc import Iterator
@@ -27,10 +26,10 @@ from tests.load.process.clockwork_runs import free_port
 from tests.load.script.pages import pages
 from tests.support.browser import chromium, keep, nameless, too_faint
 from tests.support.processes import wait_until
+from tests.support.programs import LOCUST
 
 SCENARIO = Path(__file__).with_name("metrics_scenario.py")
 MARKUP = '<b id=markup>"a\\b"|</b>'
-LOCUST = (sys.executable, "-m", "locust", "--only-summary")
 extended = pytest.mark.extended
 
 
@@ -41,10 +40,8 @@ def host() -> Iterator[str]:
 
 
 def locust(folder: Path, *arguments: str, script: Path = SCENARIO, **env: str) -> tuple[int, str]:
-    command = [*LOCUST, "-f", str(script), "--headless", *arguments]
-    done = subprocess.run(
-        command, cwd=folder, env=os.environ | env, capture_output=True, text=True, timeout=120, check=False
-    )
+    words = ["--only-summary", "-f", str(script), "--headless", *arguments]
+    done = LOCUST.run(*words, cwd=folder, env=os.environ | env, timeout=120)
     return done.returncode, done.stdout + done.stderr
 
 
@@ -218,8 +215,8 @@ def fetch(url: str) -> str:
 def test_the_live_page_prometheus_and_the_report_show_metrics(tmp_path: Path, host: str) -> None:
     port = free_port()
     web = ("--web-host", "127.0.0.1", "--web-port", str(port), "--autostart", "--threshold", "p95{checkout}<2s")
-    command = [*LOCUST, "-f", str(SCENARIO), "-H", host, "-u", "6", "-r", "6", "-t", "120s", *web]
-    process = subprocess.Popen(command, cwd=tmp_path, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    arguments = ["--only-summary", "-f", str(SCENARIO), "-H", host, "-u", "6", "-r", "6", "-t", "120s", *web]
+    process = LOCUST.popen(*arguments, cwd=tmp_path, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     address = f"http://127.0.0.1:{port}"
     try:
         wait_until(lambda: "swarmproof_metric" in fetch(f"{address}/metrics"), "a metric", 60)

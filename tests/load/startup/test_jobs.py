@@ -17,7 +17,7 @@ from swarmproof.load.startup.jobs import (
     job_environment,
     take_job,
 )
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 
 CONTEXT = PlanContext(["tcp://127.0.0.1:8000"], True, {8000: 9000})
 SCRIPT = """

@@ -1,8 +1,6 @@
 """The plan decides what load it is, whatever Locust's settings on this machine say and whatever lies around."""
 
 import os
-import subprocess
-import sys
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +10,7 @@ from swarmproof.load.startup.settings import BUILT_IN, USER_SCRIPT, Settings
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from tests.support.console import assert_exit
 from tests.support.processes import ROOT
+from tests.support.programs import module
 
 FOREIGN = {"LOCUST_TAGS": "nothing", "LOCUST_USERS": "7", "SWARMPROOF_RATE": "5", "LOCUST_USER_CLASSES": "Nobody"}
 LOCUST_CONF = "master = true\nusers = 3\nstop-timeout = 2\n"
@@ -34,14 +33,11 @@ class Mine(User):
 
 def run(directory: Path, *arguments: str, **variables: str) -> tuple[str, dict[str, Any]]:
     """What a run says, and its run.json."""
-    done = subprocess.run(
-        [sys.executable, "-P", "-m", "swarmproof", "run", *arguments],
+    done = module("swarmproof", "-P").run(
+        *("run", *arguments),
         cwd=directory,
         env={**os.environ, "PYTHONPATH": str(ROOT), "HOME": str(directory), **variables},
-        capture_output=True,
-        text=True,
         timeout=90,
-        check=False,
     )
     assert_exit(done, 0)
     facts: dict[str, Any] = RunDirectory.open(directory / "runs" / "latest").read_json(RUN_JSON)

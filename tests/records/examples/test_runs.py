@@ -14,8 +14,8 @@ from swarmproof.records.examples.stored import read_examples
 from swarmproof.records.run_directory import RunDirectory
 from tests.core.redaction.outputs import files_in, output_of, showing
 from tests.support.browser import chromium, keep
-from tests.support.leftovers import Command, swarmproof
 from tests.support.processes import wait_until
+from tests.support.programs import Command, swarmproof
 from tests.web.page_actions import answers, live
 
 pytestmark = pytest.mark.slow

@@ -10,7 +10,7 @@ from xml.etree import ElementTree
 import pytest
 
 from swarmproof.targets.runtime.sockets.ports import free_ports
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 from tests.support.real_runs import RealRun, count_in
 
 HERE = Path(__file__).parent

@@ -13,8 +13,9 @@ import pytest
 
 from swarmproof import OverrideError, PlanError, RunError, RunTimeout, run_plan
 from swarmproof.supervisor.api.options import RunOptions, check_options, command_line
-from tests.support.leftovers import MARK, await_nothing_left, processes_with, swarmproof
+from tests.support.leftovers import MARK, await_nothing_left, processes_with
 from tests.support.processes import wait_until
+from tests.support.programs import swarmproof
 
 ECHO = {"target": [{"kind": "envelope"}], "load": {"locustfile": "envelope", "users": 2}}
 

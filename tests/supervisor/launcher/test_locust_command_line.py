@@ -12,7 +12,7 @@ from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON
 from swarmproof.report.contents import read_contents
 from tests.supervisor.latest_runs import last_run
 from tests.support.console import assert_exit
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 
 SHOP = """
 import logging

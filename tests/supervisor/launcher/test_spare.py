@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 
 SCRIPT = """
 import os, psutil

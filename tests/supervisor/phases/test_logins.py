@@ -9,7 +9,7 @@ from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.supervisor.phases.logins import LoginWait
 from swarmproof.supervisor.phases.slow_start import BASELINE_S
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 
 
 @pytest.mark.parametrize(

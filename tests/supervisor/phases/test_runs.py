@@ -19,8 +19,8 @@ from swarmproof.targets.runtime.control import ControlError, ask
 from tests.load.scheduling.timing.progress import answers
 from tests.supervisor.search.orders import write_plan
 from tests.support.console import assert_exit
-from tests.support.leftovers import Command, swarmproof
 from tests.support.processes import wait_until
+from tests.support.programs import Command, swarmproof
 
 QUICK = 'warm_up = "1s"\n[evidence]\nrecovery_within_s = 2\n'
 KILL = "kill shop @3s restart 0.2s"

@@ -14,7 +14,7 @@ from swarmproof.supervisor.plan.routes import routes_of
 from swarmproof.supervisor.plan.schema import Plan, parse_plan
 from swarmproof.targets.command_lines import split_words
 from swarmproof.targets.references import Fields, expand
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 
 TARGETS = {"web": Fields({"port": "80"}), "redis": Fields({"port": "6379"})}
 

@@ -1,7 +1,5 @@
 """Plans: what is right is taken, and each mistake is one sentence with file, line, key and what is allowed."""
 
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
@@ -13,6 +11,7 @@ from swarmproof.supervisor.plan.overrides import Overrides, override
 from swarmproof.supervisor.plan.schema import load_plan, parse_plan
 from swarmproof.systems.command.config import CommandTable
 from swarmproof.targets.tables import QuorumTable
+from tests.support.programs import SWARMPROOF
 
 PLAN = """\
 title = "Leader killed twice"
@@ -189,8 +188,7 @@ def test_folders_of_the_user_hide_neither_plans_nor_scenarios(tmp_path: Path) ->
     for name in ("plans", "locustfiles"):
         (tmp_path / name).mkdir()
         (tmp_path / name / "__init__.py").touch()
-    command = [sys.executable, "-m", "swarmproof", "run", "demo", "--dry-run"]
-    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+    done = SWARMPROOF.run("run", "demo", "--dry-run", cwd=tmp_path)
     assert (done.returncode, done.stderr) == (0, "")
 
 

@@ -1,7 +1,5 @@
 """A plan whose secrets were replaced by `***` gets them back or is refused. A plan's own `***` stays."""
 
-import subprocess
-import sys
 import tomllib
 
 import pytest
@@ -13,7 +11,7 @@ from swarmproof.core.redaction import known
 from swarmproof.supervisor.plan.redacted import format_without_secrets, read_values, text_without_secrets
 from swarmproof.supervisor.plan.schema import load_plan, parse_plan
 from swarmproof.supervisor.plan.toml import dump_toml
-from tests.support.leftovers import swarmproof
+from tests.support.programs import SWARMPROOF, swarmproof
 
 TARGET = '[[target]]\nkind = "command"\nname = "app"\n'
 LOAD = '[load]\nlocustfile = "envelope"\nrun_time = "1s"\n'
@@ -190,7 +188,7 @@ def test_a_search_hides_an_option_that_only_the_locustfile_calls_secret(tmp_path
     )
     plan = '[[target]]\nkind = "envelope"\n[load]\nlocustfile = "locustfile.py"\noptions = {plain = "only-here-77x"}\n'
     (tmp_path / "plan.toml").write_text(plan)
-    subprocess.run([sys.executable, "-m", "swarmproof", "explore", "plan.toml"], cwd=tmp_path, check=False)
+    SWARMPROOF.run("explore", "plan.toml", cwd=tmp_path, capture_output=False)
     written = [path.read_text() for path in (tmp_path / "runs").glob("*explore*/0*/plan.toml")]
     assert written
     assert not any("only-here-77x" in text for text in written)

@@ -12,8 +12,8 @@ from swarmproof.supervisor.plan.built_in import plan_files
 from swarmproof.supervisor.plan.errors import PlanError
 from swarmproof.supervisor.plan.overrides import Overrides
 from swarmproof.supervisor.search.variants import BasePlan
-from tests.support.leftovers import swarmproof
 from tests.support.processes import ServerProcess
+from tests.support.programs import swarmproof
 
 HOST = "tcp://127.0.0.1:7000"
 

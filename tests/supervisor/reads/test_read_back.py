@@ -9,7 +9,7 @@ from swarmproof.judge import judge
 from swarmproof.records.histories.operations import read_operations
 from swarmproof.records.run_directory import RUN_JSON
 from tests.end_to_end.small_user import SMALL_USER, latest
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 from tests.users.store import small_store
 
 

@@ -7,8 +7,9 @@ from typing import Any
 import pytest
 
 from swarmproof.records.run_directory import RunDirectory
-from tests.support.leftovers import Command, await_nothing_left, swarmproof
+from tests.support.leftovers import await_nothing_left
 from tests.support.processes import wait_until
+from tests.support.programs import Command, swarmproof
 
 #: The store is a folder. `readers` gets a line for each final read: what was read, and whether the load's process did.
 SCRIPT = """

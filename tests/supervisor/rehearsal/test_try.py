@@ -5,8 +5,6 @@ import pty
 import re
 import select
 import signal
-import subprocess
-import sys
 import time
 from pathlib import Path
 
@@ -14,8 +12,9 @@ import pytest
 
 from tests.supervisor.rehearsal import scripts
 from tests.supervisor.rehearsal.problems import failed
-from tests.support.leftovers import Command, await_nothing_left, swarmproof
+from tests.support.leftovers import await_nothing_left
 from tests.support.processes import wait_until
+from tests.support.programs import SWARMPROOF, Command, swarmproof
 
 #: For steps that must not be stopped on an overloaded machine.
 PATIENT = ("--task-timeout", "100s")
@@ -164,14 +163,14 @@ def test_a_target_that_does_not_start_shows_its_log(tmp_path):
 def test_the_debugger_works_on_a_terminal_beyond_the_time_limit(tmp_path):
     scripts.write_project(tmp_path, scripts.BREAKPOINT)
     ours, theirs = pty.openpty()
-    command, screen = [sys.executable, "-m", "swarmproof", "try", "plan.toml", "--task-timeout", "3s"], bytearray()
+    arguments, screen = ["try", "plan.toml", "--task-timeout", "3s"], bytearray()
 
     def shows(text: bytes) -> bool:
         if select.select([ours], [], [], 0)[0]:
             screen.extend(os.read(ours, 65536))
         return text in screen
 
-    with subprocess.Popen(command, cwd=tmp_path, stdin=theirs, stdout=theirs, stderr=theirs) as process:
+    with SWARMPROOF.popen(*arguments, cwd=tmp_path, stdin=theirs, stdout=theirs, stderr=theirs) as process:
         try:
             wait_until(lambda: shows(b"(Pdb)"), "the prompt", 120)
             time.sleep(3.5)

@@ -18,6 +18,7 @@ from swarmproof.commands.zoo.catalogue import CATALOGUE
 from swarmproof.commands.zoo.run import SWITCH
 from swarmproof.supervisor.plan.built_in import plan_files
 from tests.support.processes import ROOT
+from tests.support.programs import SWARMPROOF
 
 ZOO = [name for name, one in CATALOGUE.items() if one.scenario.faults and one.verdict == "invalid"]
 SYSTEMS = {
@@ -33,10 +34,10 @@ ENOUGH = 0.75
 
 def swarmproof(out: Path, *words: object) -> dict:
     path = os.pathsep.join([str(Path(sys.executable).parent), *os.get_exec_path(), "/usr/sbin"])
-    command = [sys.executable, "-m", "swarmproof", *map(str, words), "--out", str(out), "--json"]
+    arguments = [*map(str, words), "--out", str(out), "--json"]
     with (out / "progress.log").open("a") as log:
-        done = subprocess.run(
-            command, env={**os.environ, **SWITCH, "PATH": path}, stdout=subprocess.PIPE, stderr=log, check=False
+        done = SWARMPROOF.run(
+            *arguments, env={**os.environ, **SWITCH, "PATH": path}, stdout=subprocess.PIPE, stderr=log, text=False
         )
     return json.loads(done.stdout)
 

@@ -8,7 +8,7 @@ import pytest
 
 from swarmproof.supervisor.plan.schema import load_plan
 from tests.supervisor.search.orders import SECRET, code_of, command, files_with_the_secret, truly_lost, write_plan
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 from tests.support.real_runs import RealRun, real_run
 
 

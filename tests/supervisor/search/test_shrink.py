@@ -18,7 +18,7 @@ from swarmproof.supervisor.search.shrink.results import shrink_run
 from swarmproof.targets.runtime.ending import Terminated
 from tests.judge.damage.runs import list_files
 from tests.supervisor.search.orders import SECRET, command, files_with_the_secret, truly_lost, write_plan
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 
 pytestmark = pytest.mark.further
 

@@ -14,8 +14,8 @@ from swarmproof.records.run.run_info import read_run_info
 from tests.load.scheduling.timing.progress import answers
 from tests.supervisor.latest_runs import latest
 from tests.supervisor.stopping.web_site import served, write_plan
-from tests.support.leftovers import Command, swarmproof
 from tests.support.processes import wait_until
+from tests.support.programs import Command, swarmproof
 
 extended = pytest.mark.extended
 PAUSE = ("--fault", "pause app @3s")

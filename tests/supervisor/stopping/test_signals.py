@@ -2,7 +2,6 @@
 
 import os
 import signal
-import sys
 from contextlib import ExitStack, closing
 from pathlib import Path
 
@@ -17,8 +16,9 @@ from swarmproof.targets.runtime.ending import handling
 from tests.load.process.clockwork_runs import free_port
 from tests.supervisor.latest_runs import latest
 from tests.supervisor.stopping.web_site import served, write_plan
-from tests.support.leftovers import Command, await_nothing_left, swarmproof
-from tests.support.processes import Process, wait_until
+from tests.support.leftovers import await_nothing_left
+from tests.support.processes import wait_until
+from tests.support.programs import LOCUST, Command, swarmproof
 
 REMOTE_WORKER = """\
 import os, locust.runners
@@ -80,11 +80,13 @@ def test_the_unsent_records_of_remote_workers_convict_nobody(tmp_path: Path) -> 
     (script := tmp_path / "remote.py").write_text(REMOTE_WORKER)
     port = str(free_port())
     options = ("-u", "6", "--rate", "200", "--expect-workers", "2", "--master-bind-port", port)
-    worker = [sys.executable, "-m", "locust", "-f", str(script), "--worker", "--master-port", port]
+    worker = ["-f", str(script), "--worker", "--master-port", port]
     with ExitStack() as stack:
         command = stack.enter_context(closing(Command("run", "raft-failover", *options, directory=tmp_path)))
         for interval_s in ("0.2", "600"):
-            stack.enter_context(closing(Process(worker, env={"TMPDIR": str(tmp_path), "REPORT_EVERY_S": interval_s})))
+            stack.enter_context(
+                closing(LOCUST.start(*worker, env={"TMPDIR": str(tmp_path), "REPORT_EVERY_S": interval_s}))
+            )
         command.read_until(" users ")
         wait_until(lambda: LatencyStore.load(latest(tmp_path)).outcomes()[0] > 200, "the records of one worker")
         assert command.stop(30) == 143

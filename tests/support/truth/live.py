@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from swarmproof.targets.runtime.sockets.ports import free_ports
-from tests.support.leftovers import swarmproof
 from tests.support.processes import ROOT, wait_until
+from tests.support.programs import swarmproof
 from tests.support.real_runs import RealRun, count_in
 from tests.support.truth import cases, store
 from tests.support.truth.cases import Case

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.core.exit_codes import EXIT_INVALID, EXIT_VALID
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 from tests.support.truth.harness import table
 from tests.systems.clusters import worker
 from tests.systems.clusters.scenario import SCENARIO

@@ -1,10 +1,9 @@
 """Runs of a compose file, and what they leave in the engine."""
 
-import subprocess
-import sys
 from contextlib import contextmanager
 
 from tests.support.processes import wait_until
+from tests.support.programs import SWARMPROOF
 from tests.systems.compose.engine import SLOWLY, docker, inventory
 
 LOCUSTFILE = """
@@ -27,7 +26,6 @@ host = "http://{web:8080}"
 users = 2
 run_time = "580s"
 """
-SWARMPROOF = (sys.executable, "-m", "swarmproof")
 
 
 def write(folder, files):
@@ -47,9 +45,7 @@ def ours(service):
 @contextmanager
 def running(plan, folder):
     with (folder / "output").open("w") as output:
-        run = subprocess.Popen(
-            [*SWARMPROOF, "run", plan], cwd=folder, stdout=output, stderr=output, start_new_session=True
-        )
+        run = SWARMPROOF.popen("run", plan, cwd=folder, stdout=output, stderr=output, start_new_session=True)
     try:
         yield run
     finally:

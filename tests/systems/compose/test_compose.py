@@ -11,8 +11,9 @@ import pytest
 from swarmproof.systems.compose.cleanup import labels_for, remove_abandoned
 from swarmproof.systems.compose.engine import find_engine
 from tests.support.processes import wait_until
+from tests.support.programs import SWARMPROOF
 from tests.systems.compose.engine import SLOWLY, docker, inventory
-from tests.systems.compose.stacks import LOCUSTFILE, PLAN, SWARMPROOF, everything, ours, running, wait_for_load, write
+from tests.systems.compose.stacks import LOCUSTFILE, PLAN, everything, ours, running, wait_for_load, write
 
 pytestmark = pytest.mark.containers
 
@@ -89,7 +90,7 @@ def real(real_stack):
 
 
 def command(folder, *words):
-    subprocess.run([*SWARMPROOF, *words], cwd=folder, check=True)
+    SWARMPROOF.run(*words, cwd=folder, check=True, capture_output=False)
 
 
 def faults(folder):

@@ -1,15 +1,13 @@
 """Whole runs with network faults and a CPU limit, from the plan that `swarmproof new plan` writes."""
 
 import json
-import subprocess
-import sys
 
 import pytest
 
 from swarmproof.supervisor.plan.errors import PlanError
 from swarmproof.supervisor.plan.schema import load_plan
-from tests.support.leftovers import swarmproof
 from tests.support.processes import wait_until
+from tests.support.programs import SWARMPROOF, swarmproof
 from tests.systems.compose.engine import SLOWLY, docker, inventory
 
 pytestmark = pytest.mark.containers
@@ -71,8 +69,8 @@ def test_each_fault_takes_effect(folder):
 
 def test_nothing_remains_after_sigkill_during_a_partition(folder):
     before = everything()
-    command = [sys.executable, "-m", "swarmproof", "run", "plan.toml", "--fault=partition db at 1s for 25s"]
-    with subprocess.Popen(command, cwd=folder) as run:
+    arguments = ["run", "plan.toml", "--fault=partition db at 1s for 25s"]
+    with SWARMPROOF.popen(*arguments, cwd=folder) as run:
         try:
             wait_until(lambda: faults_in(folder).get("partition", {}).get("took_effect"), "the partition", **SLOWLY)
             assert everything()[1] != before[1]

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.documents.commands import files_of
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 
 pytestmark = pytest.mark.containers
 

@@ -5,7 +5,7 @@ from statistics import median
 
 import pytest
 
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 
 pytestmark = pytest.mark.containers
 HELD_MIB, CPU_SHARE = 100, 0.25

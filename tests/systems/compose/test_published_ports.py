@@ -1,13 +1,13 @@
 """The load of a run follows announced addresses, while the user's own stack listens on them and must get nothing."""
 
 import json
-import subprocess
 from contextlib import contextmanager
 
 import pytest
 
+from tests.support.programs import SWARMPROOF, python_code
 from tests.systems.compose.engine import docker
-from tests.systems.compose.stacks import SWARMPROOF, write
+from tests.systems.compose.stacks import write
 
 pytestmark = pytest.mark.containers
 
@@ -89,11 +89,9 @@ class Cache(StoreUser):
         self.connection.set(key, value)
 """
 #: Stands for a machine without seccomp notifications.
-WITHOUT_REDIRECTS = (
-    *SWARMPROOF[:1],
-    "-c",
+WITHOUT_REDIRECTS = python_code(
     "from swarmproof.systems.compose import stack; stack.why_unavailable = lambda: 'no seccomp'\n"
-    "from swarmproof.__main__ import main; main()",
+    "from swarmproof.__main__ import main; main()"
 )
 
 
@@ -114,7 +112,7 @@ def real_stack(folder):
 
 
 def run(folder, *options, program=SWARMPROOF):
-    return subprocess.run([*program, "run", "plan.toml", *options], cwd=folder, check=False).returncode
+    return program.run("run", "plan.toml", *options, cwd=folder, capture_output=False).returncode
 
 
 def lost_writes(folder):

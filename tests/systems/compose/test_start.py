@@ -1,12 +1,12 @@
 """What `docker compose up -d` starts, a run starts too."""
 
 import json
-import subprocess
 
 import pytest
 
+from tests.support.programs import SWARMPROOF
 from tests.systems.compose.engine import docker
-from tests.systems.compose.stacks import LOCUSTFILE, PLAN, SWARMPROOF, everything, write
+from tests.systems.compose.stacks import LOCUSTFILE, PLAN, everything, write
 
 pytestmark = pytest.mark.containers
 
@@ -22,9 +22,7 @@ def stack(folder, services, keys="", **files):
 
 
 def run(folder, *words):
-    return subprocess.run(
-        [*SWARMPROOF, *(words or ("run", "plan.toml", "-t", "2s"))], cwd=folder, check=False
-    ).returncode
+    return SWARMPROOF.run(*(words or ("run", "plan.toml", "-t", "2s")), cwd=folder, capture_output=False).returncode
 
 
 def facts(folder):

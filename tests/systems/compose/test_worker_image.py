@@ -9,7 +9,7 @@ import pytest
 
 from swarmproof.supervisor.launcher.pods.agent import installation
 from tests.commands.new.installation import DESCRIBE
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 from tests.systems.compose import stand_ins
 from tests.systems.compose.engine import docker
 

@@ -3,7 +3,7 @@
 import json
 from pathlib import Path
 
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 from tests.systems.kubernetes.cluster import CONTEXT
 from tests.systems.kubernetes.target_manifests import listed
 

@@ -10,7 +10,7 @@ from swarmproof.systems.kubernetes.leftovers import Cleaner
 from swarmproof.targets.kubernetes_api import Cluster, labels, registration
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.stores.run_notes import RunNote
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 from tests.systems.kubernetes.cluster import CONTEXT, apply, kubectl, objects
 from tests.systems.kubernetes.target_manifests import workload
 

@@ -13,8 +13,8 @@ from swarmproof.systems.kubernetes.deploys import migration
 from swarmproof.systems.kubernetes.entrances import Entrances
 from swarmproof.targets.kubernetes_api import ApiError
 from swarmproof.targets.runtime.errors import TargetError
-from tests.support.leftovers import Command
 from tests.support.processes import wait_until
+from tests.support.programs import Command
 from tests.systems.kubernetes.cases.plans import BACKEND, created, in_namespace, plan_with
 from tests.systems.kubernetes.cases.pods import created_by
 from tests.systems.kubernetes.cluster import SLOWLY, apply, kubectl, objects

@@ -16,8 +16,8 @@ from pathlib import Path
 import pytest
 
 from tests.support.console import assert_exit
-from tests.support.leftovers import Command, swarmproof
 from tests.support.processes import wait_until
+from tests.support.programs import Command, swarmproof
 from tests.support.real_runs import RealRun
 from tests.systems.kubernetes import images
 from tests.systems.kubernetes.cases.order_service import PLAIN, SERVER, manifests

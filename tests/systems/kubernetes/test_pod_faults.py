@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from swarmproof.systems.kubernetes.agent.inside.lease import LEASE_S
-from tests.support.leftovers import swarmproof
 from tests.support.processes import ROOT, wait_until
+from tests.support.programs import swarmproof
 from tests.support.real_runs import real_run
 from tests.systems.kubernetes import peers
 from tests.systems.kubernetes.cases.pod_faults import (

@@ -14,8 +14,8 @@ from swarmproof.systems.kubernetes.leftovers import Cleaner
 from swarmproof.targets.kubernetes_api import Cluster
 from swarmproof.targets.runtime.errors import TargetError
 from tests.faults.kinds.deploy_runs import APP, UNTIL_HEALED, Run, assert_versions_match, parse_served
-from tests.support.leftovers import ROOT, swarmproof
-from tests.support.processes import wait_until
+from tests.support.processes import ROOT, wait_until
+from tests.support.programs import swarmproof
 from tests.support.real_runs import RealRun
 from tests.systems.kubernetes.cluster import CONTEXT, SLOWLY, apply, kubectl, objects, restricted_kubeconfig
 from tests.systems.kubernetes.target_manifests import listed, named, service, workload

@@ -18,8 +18,8 @@ import pytest
 from swarmproof.records.run import service_kinds as kinds
 from swarmproof.records.run.faults import read_faults
 from tests.support.console import assert_exit
-from tests.support.leftovers import Command
 from tests.support.processes import wait_until
+from tests.support.programs import Command
 from tests.support.real_runs import RealRun, count_in
 from tests.systems.kubernetes.cases.pods import ORDERING, PASSWORD, ROLE, cluster_ip, created_by, observed, pods_of
 from tests.systems.kubernetes.cluster import SLOWLY, apply, kubectl, new_namespace, objects, restricted_kubeconfig

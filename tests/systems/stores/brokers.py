@@ -1,8 +1,6 @@
 """What the tests of NATS, ZooKeeper and RabbitMQ as existing clusters share."""
 
 import re
-import subprocess
-import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -13,6 +11,7 @@ from swarmproof.targets.stores.asyncio_store import LoneAsyncioStore, is_asyncio
 from swarmproof.targets.stores.housekeeping import Housekeeper
 from swarmproof.targets.stores.schemes import store_class
 from swarmproof.targets.stores.url_check import check_url
+from tests.support.programs import SWARMPROOF
 
 MARK, OTHER_MARK = "0123abcd", "4567cdef"
 
@@ -49,7 +48,7 @@ def during_run(url: str, mark: str = MARK) -> Iterator[Any]:
 
 def run_load(url: str, folder: Path, *options: str) -> None:
     """A short `swarmproof run`, which must be valid."""
-    command = [sys.executable, "-m", "swarmproof", "run", "store", "--host", url, "-u", "2", "-t", "2s", *options]
-    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=120, check=False)
+    arguments = ["run", "store", "--host", url, "-u", "2", "-t", "2s", *options]
+    done = SWARMPROOF.run(*arguments, cwd=folder, timeout=120)
     assert done.returncode == 0, done.stdout + done.stderr
     assert re.search(r"\bVALID\b", done.stdout), done.stdout

@@ -6,7 +6,6 @@ import shutil
 import signal
 import socket
 import subprocess
-import sys
 import tempfile
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -22,6 +21,7 @@ from swarmproof.targets.stores.housekeeping import listens
 from swarmproof.targets.stores.schemes import store_class
 from tests.support.certificates import make_certificates
 from tests.support.processes import wait_until
+from tests.support.programs import SWARMPROOF
 
 WITHIN_S = 120
 
@@ -122,8 +122,8 @@ def connected(url: str, mark: str = "") -> Iterator[Any]:
 
 def run_store(url: str, out: Path, *more: str, claim: str = "no lost writes") -> Path:
     """Make a short run that must be valid, and return its directory."""
-    command = [sys.executable, "-m", "swarmproof", "run", "store", "--host", url, "-u4", "-t2s", "--rate=50/s"]
-    command += [f"--claims={claim}"] if claim else []
-    done = subprocess.run([*command, f"--out={out}", *more], timeout=WITHIN_S, check=False)
+    arguments = ["run", "store", "--host", url, "-u4", "-t2s", "--rate=50/s"]
+    arguments += [f"--claims={claim}"] if claim else []
+    done = SWARMPROOF.run(*arguments, f"--out={out}", *more, timeout=WITHIN_S, capture_output=False)
     assert done.returncode == 0
     return (out / "latest").resolve()

@@ -3,7 +3,6 @@
 import json
 import os
 import subprocess
-import sys
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -26,6 +25,7 @@ from swarmproof.targets.stores.housekeeping import ClusterError, Housekeeper, No
 from swarmproof.targets.stores.run_notes import EXPIRES_AFTER_S, RunNote
 from tests.support.components import require_postgres
 from tests.support.processes import wait_until
+from tests.support.programs import LOCUST
 from tests.systems.stores.sql_servers import WITHIN_S, Servers, connected, has_ipv6, psql, run_store
 
 MARK = "0123abcd"
@@ -78,8 +78,8 @@ def pair(started: Pair) -> Iterator[Pair]:
 
 @contextmanager
 def locust(folder: Path, *arguments: str) -> Iterator[subprocess.Popen[bytes]]:
-    command = [sys.executable, "-m", "locust", "-f", str(find_scenario("store_kv")), "--rate=50/s", "--reads=leader"]
-    with subprocess.Popen([*command, "--only-summary", *arguments], cwd=folder, stdin=subprocess.DEVNULL) as process:
+    words = ["-f", str(find_scenario("store_kv")), "--rate=50/s", "--reads=leader"]
+    with LOCUST.popen(*words, "--only-summary", *arguments, cwd=folder, stdin=subprocess.DEVNULL) as process:
         try:
             yield process
         finally:

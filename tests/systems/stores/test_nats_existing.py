@@ -20,8 +20,8 @@ from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.targets.stores.housekeeping import ClusterError, Housekeeper, listens
 from tests.support.certificates import Certificates, make_certificates
 from tests.support.components import require_nats
-from tests.support.leftovers import swarmproof
 from tests.support.processes import wait_until
+from tests.support.programs import swarmproof
 from tests.systems.stores.brokers import MARK, OTHER_MARK, connected, during_run, run_load
 
 pytestmark = pytest.mark.stores

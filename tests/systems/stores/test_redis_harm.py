@@ -2,8 +2,6 @@
 
 import json
 import socket
-import subprocess
-import sys
 import threading
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
@@ -20,6 +18,7 @@ from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.targets.stores.answering import answer
 from swarmproof.targets.stores.housekeeping import ClusterError, Housekeeper
 from tests.support.processes import wait_until
+from tests.support.programs import LOCUST, SWARMPROOF
 from tests.systems.stores.redis_sites import MARK, OWNERS, Site, contents, site
 
 __all__ = ["site"]
@@ -97,8 +96,8 @@ def test_the_result_counts_evictions(site: Site, tmp_path: Path) -> None:
     server = site.start("maxmemory-policy volatile-random")
     server.set("theirs", "v", ex=600)
     host = f"redis://127.0.0.1:{server.port}"
-    command = [sys.executable, "-m", "swarmproof", "run", "store", "-H", host, "-u", "2", "-t", "2s", "--rate", "30"]
-    with subprocess.Popen(command, cwd=tmp_path) as run:
+    arguments = ["run", "store", "-H", host, "-u", "2", "-t", "2s", "--rate", "30"]
+    with SWARMPROOF.popen(*arguments, cwd=tmp_path) as run:
         wait_until(lambda: server.dbsize() > 3, "the load")
         server.config_set("maxmemory", 1)
         wait_until(lambda: server.info()["evicted_keys"], "the eviction")
@@ -117,8 +116,6 @@ def test_a_script_with_on_start_is_refused_too(site: Site, tmp_path: Path) -> No
         "from swarmproof.systems.redis.store import RedisStore\n"
         "class User(RedisStore, StoreUser):\n    def on_start(self): super().on_start()\n"
     )
-    command = [sys.executable, "-m", "locust", "-f", "script.py", "--headless", "-t", "1s"]
-    done = subprocess.run(
-        [*command, "-H", f"redis://127.0.0.1:{server.port}"], cwd=tmp_path, capture_output=True, text=True, check=False
-    )
+    arguments = ["-f", "script.py", "--headless", "-t", "1s"]
+    done = LOCUST.run(*arguments, "-H", f"redis://127.0.0.1:{server.port}", cwd=tmp_path)
     assert "+info" in done.stderr.partition("locust: error:")[2], done.stderr

@@ -24,8 +24,8 @@ from swarmproof.targets.runtime.errors import TargetError, TargetNotStarted
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.stores.store import Node
 from tests.support.components import require_galera
-from tests.support.leftovers import Command
 from tests.support.processes import wait_until
+from tests.support.programs import Command
 
 pytestmark = pytest.mark.stores
 

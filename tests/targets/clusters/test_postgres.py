@@ -23,8 +23,8 @@ from swarmproof.targets.runtime.errors import TargetError, TargetNotStarted
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.stores.accounts import TABLE
 from tests.support.components import require_postgres
-from tests.support.leftovers import Command
 from tests.support.processes import wait_until
+from tests.support.programs import Command
 
 DEADLINE_S = 30.0
 WRITTEN = "select (pg_current_wal_lsn() - '0/0')::bigint"

@@ -2,8 +2,6 @@
 
 import os
 import resource
-import subprocess
-import sys
 import threading
 from collections.abc import Callable
 from pathlib import Path
@@ -17,6 +15,7 @@ from swarmproof.targets.runtime.memory import OUT_OF_MEMORY, is_out_of_memory, j
 from swarmproof.targets.runtime.process import State
 from tests.faults.conftest import Harness, guard, harness, run, sleeper  # noqa: F401  (fixtures)
 from tests.support.processes import ROOT, wait_until
+from tests.support.programs import SWARMPROOF_CLI
 
 ENOUGH_FOR_PYTHON = 150 * 1024 * 1024
 
@@ -39,15 +38,15 @@ def no_thread(monkeypatch: pytest.MonkeyPatch) -> Callable[[str], None]:
 
 
 def test_a_command_without_memory_ends_with_one_sentence(tmp_path: Path) -> None:
-    done = subprocess.run(
-        [sys.executable, "-m", "swarmproof.commands.cli", "run", "envelope", "-t", "1s"],
+    done = SWARMPROOF_CLI.run(
+        "run",
+        "envelope",
+        "-t",
+        "1s",
         cwd=tmp_path,
         env={**os.environ, "PYTHONPATH": str(ROOT)},
         preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_AS, (ENOUGH_FOR_PYTHON, ENOUGH_FOR_PYTHON)),
-        capture_output=True,
-        text=True,
         timeout=60,
-        check=False,
     )
     assert (done.returncode, done.stdout, done.stderr) == (3, "", f"error: {OUT_OF_MEMORY}\n")
 

@@ -27,6 +27,7 @@ from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.users.grpc.server import tls_context
 from tests.load.in_process import in_process
 from tests.support.certificates import make_certificates
+from tests.support.programs import LOCUST
 from tests.users.grpc_user import scripts
 from tests.users.grpc_user.conftest import serving, wait_until
 
@@ -242,8 +243,8 @@ def test_without_grpcio_the_user_says_what_to_install(tmp_path):
         "import sys\nsys.modules['grpc'] = None\nfrom locust import task\nfrom swarmproof import GrpcUser, Ledger\n"
         "class Shop(GrpcUser):\n    @task\n    def look(self): pass\n"
     )
-    command = [sys.executable, "-m", "locust", "-f", script, "--headless", "-t1", "-H", "grpc://127.0.0.1:1"]
-    ended = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False, timeout=120)
+    arguments = ["-f", script, "--headless", "-t1", "-H", "grpc://127.0.0.1:1"]
+    ended = LOCUST.run(*arguments, cwd=tmp_path, timeout=120)
     assert (ended.returncode, "swarmproof[grpc]" in ended.stderr, "Traceback" in ended.stderr) == (1, True, False)
 
 

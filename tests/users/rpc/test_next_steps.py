@@ -8,7 +8,7 @@ import pytest
 
 from tests.support.certificates import make_certificates
 from tests.support.console import assert_exit
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 from tests.users.rpc.guests.custom_protocols import on_tcp, on_websocket
 from tests.users.rpc.scripted_server import ScriptedServer
 

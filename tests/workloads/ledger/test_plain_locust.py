@@ -1,14 +1,13 @@
 """Importing Ledger is all that a locustfile needs under plain `locust`."""
 
 import json
-import subprocess
-import sys
 
 import pytest
 
 from swarmproof.records.run_directory import VERDICT_JSON
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.load.script.pages import pages
+from tests.support.programs import LOCUST
 
 SHOP = """
 from swarmproof import Ledger
@@ -63,12 +62,12 @@ def test_counts_equal_the_files(tmp_path, options):
     (tmp_path / "buyers.py").write_text(USERS)
     (tmp_path / "stored").touch()
     # Locust runs shop.py again after buyers.py has imported it.
-    command = [sys.executable, "-m", "locust", "-f", "buyers.py,shop.py", "--headless", "-u2", "-r9"]
+    arguments = ["-f", "buyers.py,shop.py", "--headless", "-u2", "-r9"]
     if options:
         port = str(free_ports(1)[0])
         options = [*options, "--master-bind-host", "127.0.0.1", "--master-bind-port", port, "--master-port", port]
-    command += ["--run-dir", "run", *options]
-    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=120, check=False)
+    arguments += ["--run-dir", "run", *options]
+    done = LOCUST.run(*arguments, cwd=tmp_path, timeout=120)
     assert (tmp_path / "run" / VERDICT_JSON).exists(), done.stderr
     checks = json.loads((tmp_path / "run" / VERDICT_JSON).read_text())["checks"]
     (counts,) = [check["evidence"] for check in checks if check["name"] == "ledger orders"]
@@ -97,8 +96,8 @@ class Customer(User):
 @pytest.mark.extended
 def test_an_unknown_verdict_sets_the_exit_code(tmp_path):
     (tmp_path / "locustfile.py").write_text(UNDECIDED)
-    command = [sys.executable, "-m", "locust", "--headless", "-u1", "-t1", "--run-dir", "run"]
-    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=120, check=False)
+    arguments = ["--headless", "-u1", "-t1", "--run-dir", "run"]
+    done = LOCUST.run(*arguments, cwd=tmp_path, timeout=120)
     assert (json.loads((tmp_path / "run" / VERDICT_JSON).read_text())["verdict"], done.returncode) == ("unknown", 2)
 
 
@@ -122,10 +121,8 @@ class Customer(HttpUser):
 def test_a_write_by_get_is_unknown_and_names_the_remedy(tmp_path):
     (tmp_path / "shop.py").write_text(BY_GET)
     with pages() as address:
-        command = [sys.executable, "-m", "locust", "-f", "shop.py", "--headless", "-t2", "-H", address]
-        done = subprocess.run(
-            [*command, "--run-dir", "run"], cwd=tmp_path, capture_output=True, timeout=120, check=False
-        )
+        arguments = ["-f", "shop.py", "--headless", "-t2", "-H", address]
+        done = LOCUST.run(*arguments, "--run-dir", "run", cwd=tmp_path, timeout=120, text=False)
     checks = {one["name"]: one for one in json.loads((tmp_path / "run" / VERDICT_JSON).read_text())["checks"]}
     assert done.returncode == 2
     assert "ref.acknowledge()" in checks["ledger orders"]["reason"]

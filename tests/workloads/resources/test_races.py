@@ -13,7 +13,7 @@ from swarmproof.workloads.resources.own_objects import Objects
 from swarmproof.workloads.resources.proof import ResourceProof
 from swarmproof.workloads.resources.races import ALL_RACES_S, PAIRS, SLOW_RACE_S, Allowance, Budget, Race
 from swarmproof.workloads.resources.routes import Routes
-from tests.support.processes import Process
+from tests.support.programs import SWARMPROOF
 
 
 def play(races, pair_s, *, do_pairs_count=True):
@@ -88,8 +88,8 @@ run_time = "2s"
 def test_a_search_tries_no_races_and_says_so(tmp_path, search):
     (tmp_path / "locustfile.py").write_text(SCRIPT)
     (tmp_path / "plan.toml").write_text(PLAN)
-    command = ["env", "-C", str(tmp_path), sys.executable, "-m", "swarmproof", *search, "plan.toml", "--quiet"]
-    with closing(Process(command)) as process:
+    program = SWARMPROOF.under("env", "-C", tmp_path)
+    with closing(program.start(*search, "plan.toml", "--quiet")) as process:
         assert process.wait(200) != 1, process.log_tail()
     first = min(tmp_path.glob("runs/*/001-*/verdict.json"))
     checks = {one["name"]: one for one in json.loads(first.read_text())["checks"]}

@@ -18,10 +18,11 @@ from tests.commands.new.api.application import PREFIX, description
 from tests.commands.new.api.generated import FOLDERS, declared, new_api, run_briefly, skip_warm_up, undeleted
 from tests.commands.new.api.lost_edits import lose_edits, verdict_in
 from tests.commands.new.elsewhere import DEADLINE_S
+from tests.support.programs import LOCUST, SWARMPROOF
 
 EXTENDED = pytest.mark.extended
-RUN = ("swarmproof", "run", "plan.toml")
-LOCUST = ("locust", "--headless")
+RUN = SWARMPROOF.with_arguments("run", "plan.toml")
+HEADLESS = LOCUST.with_arguments("--headless", "-r", "4")
 
 
 def test_objects_that_need_their_current_etag_are_deleted(app, tmp_path) -> None:
@@ -80,7 +81,7 @@ def test_new_api_lists_every_object_that_outlasts_its_deletion(app, tmp_path, ca
 
 
 @EXTENDED
-@pytest.mark.parametrize("command", [(*RUN, "--workers", "2"), LOCUST], ids=["workers", "locust"])
+@pytest.mark.parametrize("command", [RUN.with_arguments("--workers", "2"), HEADLESS], ids=["workers", "locust"])
 def test_left_behind_is_what_the_application_still_has(app, tmp_path, command) -> None:
     app.description, tried = description(FOLDERS), []
     new_api(app, tmp_path)
@@ -112,18 +113,8 @@ def start(app, folder, command, *arguments, races=False):
     script = folder / "locustfile.py"
     text = script.read_text().replace("races=True", f"races={races}")
     script.write_text(re.sub(r"between\(.*\)", "between(0.02, 0.05)", text))
-    return subprocess.Popen(
-        [
-            sys.executable,
-            "-m",
-            *command,
-            "-u",
-            "4",
-            "--host",
-            app.url,
-            *arguments,
-            *("-r", "4") * (command[0] == "locust"),
-        ],
+    return command.popen(
+        *("-u", "4", "--host", app.url, *arguments),
         cwd=folder,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
@@ -137,10 +128,12 @@ def start(app, folder, command, *arguments, races=False):
     ("command", "number", "during"),
     [
         pytest.param(RUN, signal.SIGTERM, "load", id="run"),
-        pytest.param((*RUN, "--workers", "2"), signal.SIGHUP, "load", id="workers", marks=EXTENDED),
+        pytest.param(RUN.with_arguments("--workers", "2"), signal.SIGHUP, "load", id="workers", marks=EXTENDED),
         pytest.param(RUN, signal.SIGTERM, "races", id="races", marks=EXTENDED),
-        pytest.param(LOCUST, signal.SIGHUP, "load", id="locust", marks=EXTENDED),
-        pytest.param((*LOCUST, "--processes", "2"), signal.SIGTERM, "load", id="processes", marks=EXTENDED),
+        pytest.param(HEADLESS, signal.SIGHUP, "load", id="locust", marks=EXTENDED),
+        pytest.param(
+            HEADLESS.with_arguments("--processes", "2"), signal.SIGTERM, "load", id="processes", marks=EXTENDED
+        ),
     ],
 )
 def test_a_signal_removes_the_objects_or_lists_them(app, tmp_path, command, number, during) -> None:
@@ -205,7 +198,7 @@ def test_a_slow_clean_up_outlasts_every_fixed_limit(app, tmp_path) -> None:
 
 
 @EXTENDED
-@pytest.mark.parametrize("command", [RUN, LOCUST], ids=["run", "locust"])
+@pytest.mark.parametrize("command", [RUN, HEADLESS], ids=["run", "locust"])
 def test_ctrl_c_ends_a_slow_clean_up_and_lists_the_rest(app, tmp_path, command) -> None:
     new_api(app, tmp_path)
     is_due = slow_deletes(app, 30)

@@ -19,6 +19,7 @@ from swarmproof.records.run_directory import RunDirectory
 from tests.load.fleet.distributed.hosts import NODES, start_raft
 from tests.load.fleet.network import Network, ip
 from tests.support.processes import Process
+from tests.support.programs import SWARMPROOF
 from tests.support.real_runs import RealRun, count_in
 
 WORKERS = ("w1", "w2", "w3", "w4")
@@ -111,8 +112,8 @@ class Fleet:
 
     def _start(self, name: str) -> None:
         (folder := self._folder / name).mkdir(exist_ok=True)
-        command = ["env", "-C", str(folder), f"TMPDIR={folder}", f"SWARMPROOF_FLEET_KEY={_KEY}"]
-        command += [sys.executable, "-m", "swarmproof", "worker", self._network.host("master").address]
+        program = SWARMPROOF.under("env", "-C", folder, f"TMPDIR={folder}", f"SWARMPROOF_FLEET_KEY={_KEY}")
+        command = program.with_arguments("worker", self._network.host("master").address)
         clock_s = self.random.randrange(1, 100_000)
         self.workers[name] = self._network.host(name).start(command, clock_s=clock_s, own_disk=self._home)
 

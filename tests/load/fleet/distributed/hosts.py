@@ -9,6 +9,7 @@ from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import RunDirectory
 from tests.load.fleet.network import Network
 from tests.support.processes import Process, wait_until
+from tests.support.programs import LOCUST
 
 PYTHON = sys.executable
 NODES = (1, 2, 3)
@@ -70,20 +71,22 @@ class Fleet:
         )
         assert echo.read_line() == f"envelope listening on {address}:9000"
         environment = ["env", f"STORE={store}", f"ECHO=tcp://{address}:9000"]
-        locust = [*environment, PYTHON, "-m", "locust", "-f", str(scenario)]
+        locust = LOCUST.under(*environment).with_arguments("-f", scenario)
         master = network.host("master")
         self.master: Process = master.start(
-            [
-                *(*locust, "--master", "--master-bind-host", master.address, "--expect-workers", "2"),
+            locust.with_arguments(
+                *("--master", "--master-bind-host", master.address, "--expect-workers", "2"),
                 *("--enable-rebalancing", "--headless", "--only-summary", "-u", "8", "-r", "8"),
                 *("--run-dir", str(self.run.path), "--metrics-host", master.address),
                 *("--metrics-port", str(METRICS_PORT), *options),
-            ]
+            )
         )
         self.workers = {
             # The master's folder is empty there: nobody shares a disk with it.
             name: network.host(name).start(
-                [*locust, "--worker", "--master-host", master.address], clock_s=clock_s, own_disk=folder / "master"
+                locust.with_arguments("--worker", "--master-host", master.address),
+                clock_s=clock_s,
+                own_disk=folder / "master",
             )
             for name, clock_s in CLOCKS_S.items()
         }

@@ -3,7 +3,6 @@
 import json
 import os
 import signal
-import sys
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
@@ -19,9 +18,10 @@ from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from tests.load.process.clockwork_runs import free_port
 from tests.support.processes import Process, wait_until
+from tests.support.programs import LOCUST
 
 SCENARIO = Path(__file__).parents[2] / "process/clockwork.py"
-LOCUST = [sys.executable, "-m", "locust", "-f", str(SCENARIO), "--only-summary"]
+CLOCKWORK = LOCUST.with_arguments("-f", SCENARIO, "--only-summary")
 
 
 class Fleet:
@@ -35,15 +35,16 @@ class Fleet:
         self._line: dict[str, Any] = {}
 
     def master(self, *options: str, workers: int = 1, users: int = 4) -> Process:
-        command = [*LOCUST, "--master", "--master-bind-host", "127.0.0.1", "--master-bind-port", self.port]
-        command += ["--expect-workers", str(workers), "--enable-rebalancing", "--headless", "-u", str(users), "-r", "9"]
-        return self._start([*command, "--run-dir", str(self.run.path), *options])
+        arguments = ["--master", "--master-bind-host", "127.0.0.1", "--master-bind-port", self.port]
+        arguments += ["--expect-workers", str(workers), "--enable-rebalancing"]
+        arguments += ["--headless", "-u", str(users), "-r", "9"]
+        return self._start([*arguments, "--run-dir", str(self.run.path), *options])
 
     def worker(self, **environment: str) -> Process:
-        return self._start([*LOCUST, "--worker", "--master-port", self.port], environment)
+        return self._start(["--worker", "--master-port", self.port], environment)
 
-    def _start(self, command: list[str], environment: dict[str, str] | None = None) -> Process:
-        process = Process(command, env={"TMPDIR": str(self._folder), **(environment or {})})
+    def _start(self, arguments: list[str], environment: dict[str, str] | None = None) -> Process:
+        process = CLOCKWORK.start(*arguments, env={"TMPDIR": str(self._folder), **(environment or {})})
         self._stack.callback(process.close)
         return process
 
@@ -220,9 +221,9 @@ def test_workers_end_by_themselves_when_their_master_is_killed(fleet: Fleet) -> 
 def processes(folder: Path, *options: str) -> Iterator[tuple[Process, RunDirectory]]:
     """`locust --processes 2`: the workers are children of the master."""
     run = RunDirectory(folder / "run")
-    command = [*LOCUST, "--processes", "2", "--headless", "-u", "4", "-r", "9", "--enable-rebalancing"]
-    command += ["--master-bind-port", (port := str(free_port())), "--master-port", port]
-    process = Process([*command, "--run-dir", str(run.path), *options], env={"TMPDIR": str(folder)})
+    arguments = ["--processes", "2", "--headless", "-u", "4", "-r", "9", "--enable-rebalancing"]
+    arguments += ["--master-bind-port", (port := str(free_port())), "--master-port", port]
+    process = CLOCKWORK.start(*arguments, "--run-dir", run.path, *options, env={"TMPDIR": str(folder)})
     try:
         yield process, run
     finally:

@@ -1,12 +1,11 @@
 """A master that cannot keep up with its workers' messages still ends the load."""
 
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
 from swarmproof.targets.runtime.sockets.ports import free_ports
+from tests.support.programs import LOCUST
 
 #: Each message that the master handles makes the worker send another, so its queue is never empty.
 SCRIPT = """
@@ -38,6 +37,6 @@ def test_the_run_time_ends_the_load(tmp_path: Path) -> None:
     (tmp_path / "locustfile.py").write_text(SCRIPT)
     port = free_ports(1)[0]
     options = f"--processes 1 --master-bind-host 127.0.0.1 --master-bind-port {port} --master-port {port}"
-    command = [sys.executable, "-m", "locust", *options.split(), "--headless", "-u", "1", "-t", "3s"]
-    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=120, check=False)
+    arguments = [*options.split(), "--headless", "-u", "1", "-t", "3s"]
+    done = LOCUST.run(*arguments, cwd=tmp_path, timeout=120)
     assert "--run-time limit reached" in done.stderr

@@ -2,7 +2,6 @@
 
 import shlex
 import signal
-import sys
 from pathlib import Path
 
 import pytest
@@ -14,6 +13,7 @@ from tests.load.fleet.distributed.hosts import CLOCKS_S, NODES, Fleet, start_raf
 from tests.load.fleet.network import Network, require_namespaces
 from tests.locustfiles.main_job_runs import WITHIN_S, assert_valid, wait_for_load
 from tests.support.processes import wait_until
+from tests.support.programs import SWARMPROOF, module
 
 pytestmark = [pytest.mark.extended, pytest.mark.root]
 RAFT = [f"raft{node}" for node in NODES]
@@ -29,11 +29,11 @@ def run_with_workers(network: Network, folder: Path, *arguments: str) -> tuple[i
     out, host = folder / "runs", network.host("master")
     fleet = ["--expect-workers", "2", "--master-bind-host", host.address, "--out", str(out)]
     out.mkdir()
-    master = host.start(["env", "-C", str(out), sys.executable, "-m", "swarmproof", "run", *arguments, *fleet])
+    master = host.start(SWARMPROOF.under("env", "-C", out).with_arguments("run", *arguments, *fleet))
     while "swarmproof worker " not in (line := master.read_line(WITHIN_S)):
         pass
-    printed = shlex.split(line.partition(": ")[2])
-    command = ["env", "-C", str(out), f"TMPDIR={out}", sys.executable, "-m", *printed]
+    program, *printed = shlex.split(line.partition(": ")[2])
+    command = module(program).under("env", "-C", out, f"TMPDIR={out}").with_arguments(*printed)
     for name, clock_s in CLOCKS_S.items():
         network.host(name).start(command, clock_s=clock_s, own_disk=out)
     return master.wait(WITHIN_S), RunDirectory.open(out / "latest")

@@ -2,7 +2,6 @@
 
 import os
 import signal
-import sys
 from collections.abc import Iterator
 from contextlib import ExitStack, closing
 from pathlib import Path
@@ -14,6 +13,7 @@ from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import VERDICT_JSON, RunDirectory
 from tests.load.process.clockwork_runs import free_port
 from tests.support.processes import Process, ServerProcess, wait_until
+from tests.support.programs import LOCUST, Program, module
 
 WITHIN_S = 60
 
@@ -56,20 +56,21 @@ class Fleet:
         raft, port = stack.enter_context(ServerProcess("raft", "--no-fsync")), str(free_port())
         self._env = {"STORE": f"kv://{raft.host}:{raft.port}", "SITE": f"http://127.0.0.1:{port}"}
         self._env |= {"TMPDIR": str(folder), "SHARED_PID": str(os.getpid())}
-        self.site = self._start("-u", "-m", "http.server", "-b", "127.0.0.1", "-d", str(folder), port)
+        self.site = self._start(module("http.server", "-u"), "-b", "127.0.0.1", "-d", str(folder), port)
         self.site.read_line()
-        self._locust = ("-m", "locust", "-f", str(script))
+        self._locust = LOCUST.with_arguments("-f", script)
         self.master = self._start(
-            *(*self._locust, "--master", "--master-bind-host", "127.0.0.1", "--master-bind-port", self._port),
+            self._locust,
+            *("--master", "--master-bind-host", "127.0.0.1", "--master-bind-port", self._port),
             *("--headless", "--only-summary", "-u", "12", "-r", "12", "--stop-timeout", "5"),
             *("--enable-rebalancing", "--run-dir", str(self.run.path)),
         )
 
-    def _start(self, *arguments: str, **env: str) -> Process:
-        return self._stack.enter_context(closing(Process([sys.executable, *arguments], env=self._env | env)))
+    def _start(self, program: Program, *arguments: str, **env: str) -> Process:
+        return self._stack.enter_context(closing(program.start(*arguments, env=self._env | env)))
 
     def add_worker(self, label: str, **env: str) -> Process:
-        worker = self._start(*self._locust, "--worker", "--master-port", self._port, LABEL=label, **env)
+        worker = self._start(self._locust, "--worker", "--master-port", self._port, LABEL=label, **env)
         wait_until(lambda: self.served(label) > 10, f"requests of the {label} worker", WITHIN_S)
         return worker
 

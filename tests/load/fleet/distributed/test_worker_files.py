@@ -9,7 +9,7 @@ import pytest
 
 from swarmproof.load.startup.jobs import COPY_VARIABLE, LOCUST_PROGRAM
 from swarmproof.targets.runtime.sockets.ports import free_ports
-from tests.support.processes import Process
+from tests.support.programs import SWARMPROOF_CLI, module
 
 SCRIPT = """
 import gevent, glob, os
@@ -77,11 +77,11 @@ def test_files_that_were_not_sent_or_not_fetched_do_not_pass(tmp_path):
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_text(SCRIPT)
     port = str(free_ports(1)[0])
-    worker = ["env", "-C", str(copy), sys.executable, "-m", LOCUST_PROGRAM, "--worker", "--master-port", port]
-    master = [sys.executable, "-m", "swarmproof.commands.cli", "run", "locustfile.py", "-u", "1", "-t", "60s"]
+    worker = module(LOCUST_PROGRAM).under("env", "-C", copy)
+    master = ["run", "locustfile.py", "-u", "1", "-t", "60s"]
     master += ["--expect-workers", "1", "--master-bind-port", port]
-    with closing(Process(worker, env={COPY_VARIABLE: str(copy)})):
-        done = subprocess.run(master, cwd=here, capture_output=True, text=True, timeout=90, check=False)
+    with closing(worker.start("--worker", "--master-port", port, env={COPY_VARIABLE: str(copy)})):
+        done = SWARMPROOF_CLI.run(*master, cwd=here, timeout=90)
     assert done.returncode == 2, done.stdout + done.stderr
     info, verdict = (json.loads((here / "runs/latest" / name).read_text()) for name in ("run.json", "verdict.json"))
     assert set(info["load"]["unsent_files"]) - {"cases"} == set(UNSENT)

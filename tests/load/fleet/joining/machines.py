@@ -3,7 +3,6 @@
 import select
 import socket
 import socketserver
-import sys
 import threading
 from contextlib import ExitStack, closing, suppress
 from pathlib import Path
@@ -11,6 +10,7 @@ from pathlib import Path
 from swarmproof.core.fleet_key import KEY_VARIABLE
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.support.processes import Process
+from tests.support.programs import module
 
 KEY, OTHER_KEY = "5f1c9e0b7a3d4c68" * 2, "d2e8a6410bc97f35" * 2
 WITHIN_S = 120
@@ -32,8 +32,9 @@ class Machines(ExitStack):
         (home := self.folder / machine).mkdir(exist_ok=True)
         (temporary := self.folder / f"{machine}.tmp").mkdir(exist_ok=True)
         env = {"TMPDIR": str(temporary), "no_proxy": "127.0.0.1"} | ({} if key is None else {KEY_VARIABLE: key})
-        words = ["sh", "-c", 'cd "$0" && exec "$@" >&2', str(home), sys.executable, "-m", *command.split()]
-        process = self.enter_context(closing(Process(words, env=env)))
+        name, *arguments = command.split()
+        program = module(name).under("sh", "-c", 'cd "$0" && exec "$@" >&2', home)
+        process = self.enter_context(closing(program.start(*arguments, env=env)))
         self.callback(lambda: print(f"--- {machine}\n{process.log_tail()}"))
         return process
 

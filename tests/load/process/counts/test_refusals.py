@@ -1,8 +1,6 @@
 """Real runs in which a reference server or a circuit breaker refuses calls."""
 
 import json
-import subprocess
-import sys
 
 import pytest
 
@@ -10,6 +8,7 @@ from swarmproof.records.measurements.latency import FAILED
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.contents import read_contents
 from tests.load.process.counts.summary_figures import figures
+from tests.support.programs import SWARMPROOF
 
 AGENT = """
 import random
@@ -35,8 +34,7 @@ def run(folder, kind, arguments, script, *options, load=""):
         f'[[target]]\nkind = "{kind}"\narguments = {json.dumps(arguments.split())}\n'
         f'[load]\nlocustfile = "{script}"\n{load}\n[evidence]\nrecovery_within_s = 2\n'
     )
-    command = [sys.executable, "-m", "swarmproof", "run", "plan.toml", *options]
-    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=200, check=False)
+    done = SWARMPROOF.run("run", "plan.toml", *options, cwd=folder, timeout=200)
     print(done.stdout, done.stderr)
     return done, read_contents(RunDirectory(folder / "runs/latest"))
 

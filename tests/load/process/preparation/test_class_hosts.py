@@ -18,7 +18,7 @@ from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.load.process.preparation.hosts import UnknownPort, separate_ports
 from swarmproof.protocols.host_forms import HostForm
 from tests.load.process.preparation.user_classes import TARGET, pointed, user
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 
 
 @pytest.mark.parametrize(

@@ -13,6 +13,7 @@ import pytest
 import swarmproof
 from swarmproof.load.process.preparation.idle_options import idle_options
 from swarmproof.supervisor.launcher.scenarios import find_scenario, scenario_names
+from tests.support.programs import LOCUST
 
 ROOT = Path(swarmproof.__file__).parent.parent
 #: Read when a test starts or ends, or when a host needs them, and not when a user is created.
@@ -154,8 +155,8 @@ def test_an_option_is_refused_without_what_it_needs(given, refused):
 )
 def test_plain_locust_refuses_a_mistyped_tag_unless_it_is_a_plain_load_test(tmp_path, options, code):
     (tmp_path / "locustfile.py").write_text(TAGGED.format(imports="from swarmproof.load.process import always_record"))
-    command = [sys.executable, "-m", "locust", "--headless", "-u1", "-t1s", *options.split()]
-    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=60, check=False)
+    arguments = ["--headless", "-u1", "-t1s", *options.split()]
+    done = LOCUST.run(*arguments, cwd=tmp_path, timeout=60)
     assert (done.returncode, "'lat'" in done.stderr) == (code, "late" not in options), done.stderr
 
 

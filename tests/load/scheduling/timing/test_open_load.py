@@ -3,7 +3,6 @@
 import itertools
 import os
 import signal
-import sys
 from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -19,7 +18,8 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.topics.generator import generator_lines
 from tests.load.scheduling.timing.open_load import SlowServer, ended, load_of
 from tests.locustfiles.runs import LocustRun, free_port, run_locust
-from tests.support.processes import ROOT, Process, ServerProcess, wait_until
+from tests.support.processes import ROOT, ServerProcess, wait_until
+from tests.support.programs import LOCUST
 
 PROTOCOLS = {"f00d": "f00d", "websocket_echo": "ws", "websocket_rpc": "ws", "raft": "kv"}
 RATE_PER_S = 100
@@ -113,15 +113,15 @@ def test_a_wrong_rate_is_one_sentence_and_no_run(tmp_path: Path) -> None:
 @pytest.mark.extended
 def test_the_share_of_a_worker_that_died_is_taken_over_by_the_others(tmp_path: Path, envelope: str) -> None:
     scenario = str(ROOT / "locustfiles" / "envelope.py")
-    locust = [sys.executable, "-m", "locust", "-f", scenario]
+    locust = LOCUST.with_arguments("-f", scenario)
     run = RunDirectory(tmp_path / "run")
     port = str(free_port())
     with ExitStack() as stack:
-        command = [*locust, "--master", "--master-bind-port", port, "--expect-workers", "2", "--enable-rebalancing"]
-        command += ["--headless", "-u", "4", "-r", "100", "-t", "120s", "--only-summary", "--host", envelope]
-        master = Process([*command, "--rate", str(RATE_PER_S), "--run-dir", str(run.path)])
+        arguments = ["--master", "--master-bind-port", port, "--expect-workers", "2", "--enable-rebalancing"]
+        arguments += ["--headless", "-u", "4", "-r", "100", "-t", "120s", "--only-summary", "--host", envelope]
+        master = locust.start(*arguments, "--rate", str(RATE_PER_S), "--run-dir", run.path)
         stack.callback(master.close)
-        workers = [Process([*locust, "--worker", "--master-port", port]) for _ in range(2)]
+        workers = [locust.start("--worker", "--master-port", port) for _ in range(2)]
         for worker in workers:
             stack.callback(worker.close)
         progress = ProgressReader(run)
@@ -150,7 +150,7 @@ def test_the_share_of_a_worker_that_died_is_taken_over_by_the_others(tmp_path: P
         assert rate_from_now_on() == pytest.approx(RATE_PER_S, rel=0.2), "the survivor has to carry all of it"
         assert lines[-1]["users"] == 4
         assert lines[-1]["lost_workers"] == 1
-        joined = Process([*locust, "--worker", "--master-port", port])
+        joined = locust.start("--worker", "--master-port", port)
         stack.callback(joined.close)
         wait_until(lambda: "shared by 2 workers now (1 before)" in master.log(), "the new worker to have a share", 60)
         assert rate_from_now_on() == pytest.approx(RATE_PER_S, rel=0.2), "together no more and no less"

@@ -2,7 +2,6 @@
 
 import json
 import signal
-import sys
 import urllib.parse
 import urllib.request
 from collections.abc import Iterator
@@ -13,7 +12,8 @@ import pytest
 from tests.load.scheduling.timing.open_load import SlowServer, ended, load_of
 from tests.load.scheduling.timing.progress import answers, finished
 from tests.locustfiles.runs import free_port, run_locust
-from tests.support.processes import Process, ServerProcess, wait_until
+from tests.support.processes import ServerProcess, wait_until
+from tests.support.programs import LOCUST
 
 SCENARIO = Path(__file__).with_name("rate_scenario.py")
 # 0..100 in 2 s, 100 for 1 s, 50 for 1 s: the area under it.
@@ -54,8 +54,10 @@ def test_the_run_time_ends_a_shape_that_would_go_on(tmp_path: Path, envelope: st
 @pytest.mark.extended
 def test_the_web_ui_starts_a_shape_and_starts_it_again(tmp_path: Path, envelope: str) -> None:
     port = free_port()
-    command = [sys.executable, "-m", "locust", "-f", str(SCENARIO), "--host", envelope, "--threshold", "rate>1"]
-    locust = Process([*command, "--run-dir", str(tmp_path / "run"), "--web-host", "127.0.0.1", "--web-port", str(port)])
+    arguments = ["-f", str(SCENARIO), "--host", envelope, "--threshold", "rate>1"]
+    locust = LOCUST.start(
+        *arguments, "--run-dir", str(tmp_path / "run"), "--web-host", "127.0.0.1", "--web-port", str(port)
+    )
     try:
         wait_until(lambda: answers(port), "the web UI", 60)
         for runs in (1, 2):

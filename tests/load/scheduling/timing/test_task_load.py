@@ -3,7 +3,6 @@
 import json
 import signal
 import statistics
-import sys
 import urllib.parse
 import urllib.request
 from collections.abc import Iterator
@@ -19,8 +18,8 @@ from tests.load.scheduling.timing.arrivals import SCENARIO, Server
 from tests.load.scheduling.timing.open_load import load_of
 from tests.load.scheduling.timing.progress import answers, finished
 from tests.locustfiles.runs import LocustRun, free_port, run_locust
-from tests.support.leftovers import swarmproof
-from tests.support.processes import Process, wait_until
+from tests.support.processes import wait_until
+from tests.support.programs import LOCUST, swarmproof
 from tests.support.truth.expected import check_named
 
 WORKERS = ("--processes", "2")
@@ -221,8 +220,8 @@ def test_a_shape_schedules_stock_users(server: Server, tmp_path: Path) -> None:
 @pytest.mark.extended
 def test_the_web_ui_starts_a_rate_and_then_a_closed_load(server: Server, tmp_path: Path) -> None:
     port = free_port()
-    command = [sys.executable, "-m", "locust", "-f", SCENARIO, "Fast", "--run-dir", str(tmp_path / "run")]
-    locust = Process([*command, "--web-host", "127.0.0.1", "--web-port", str(port)])
+    arguments = ["-f", SCENARIO, "Fast", "--run-dir", str(tmp_path / "run")]
+    locust = LOCUST.start(*arguments, "--web-host", "127.0.0.1", "--web-port", str(port))
     try:
         wait_until(lambda: answers(port), "the web UI", 60)
         for runs, (rate, total) in enumerate((("20 for 1s then 0", 20), ("", 22)), 1):

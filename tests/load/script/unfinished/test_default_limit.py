@@ -9,7 +9,7 @@ import pytest
 from swarmproof.judge.rechecking.amended import recheck
 from swarmproof.records.measurements.latency.loader import LatencyLoader
 from tests.load.script.unfinished.server import FAILED, OK, serving
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 from tests.support.real_runs import real_run
 
 SCRIPT = Path(__file__).with_name("flaky_users.py")

@@ -15,8 +15,8 @@ from swarmproof.systems.kubernetes import addresses
 from swarmproof.systems.kubernetes.definition import Definition
 from swarmproof.systems.kubernetes.relay import manifest
 from tests.support.console import assert_exit
-from tests.support.leftovers import Command
 from tests.support.processes import wait_until
+from tests.support.programs import Command
 from tests.systems.kubernetes.cases.pod_faults import kill_with_children
 from tests.systems.kubernetes.cases.pods import ORDERING, ROLE, cluster_ip, created_by, observed, pods_of
 from tests.systems.kubernetes.cluster import SLOWLY, apply, kubectl, new_namespace, objects, restricted_kubeconfig

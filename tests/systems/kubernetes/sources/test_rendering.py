@@ -21,7 +21,7 @@ from swarmproof.supervisor.plan.schema import load_plan
 from swarmproof.systems.kubernetes.sources.manifests import read_manifests
 from swarmproof.systems.kubernetes.sources.rendering import FRESH_NAMESPACE
 from tests.support.console import assert_exit
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 from tests.support.real_runs import real_run
 from tests.systems.kubernetes.cases.plans import PASSWORD, created
 from tests.systems.kubernetes.cluster import CONTEXT

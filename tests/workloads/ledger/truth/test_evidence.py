@@ -3,7 +3,6 @@
 import json
 import os
 import sqlite3
-import subprocess
 import sys
 from collections import defaultdict
 from collections.abc import Iterator
@@ -15,6 +14,7 @@ import pytest
 
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.support.processes import ROOT, Process
+from tests.support.programs import LOCUST
 from tests.support.truth.expected import check_named
 from tests.support.truth.harness import DEADLINE_S
 from tests.workloads.ledger.truth.cases import INVALID, UNKNOWN, VALID
@@ -36,11 +36,9 @@ def run(folder: Path, locustfile: str, *options: str, **variables: str) -> Outco
     """Return the verdict, and the refs in each table."""
     path = os.pathsep.join(filter(None, [str(ROOT), os.environ.get("PYTHONPATH")]))
     with shop_in(folder) as host:
-        command = [sys.executable, "-m", "locust", "-f", str(HERE / locustfile), "--headless", "-H", host, *options]
+        arguments = ["-f", str(HERE / locustfile), "--headless", "-H", host, *options]
         environment = os.environ | {"PYTHONPATH": path, "no_proxy": "127.0.0.1"} | variables
-        done = subprocess.run(
-            command, cwd=folder, env=environment, capture_output=True, timeout=2 * DEADLINE_S, check=False
-        )
+        done = LOCUST.run(*arguments, cwd=folder, env=environment, timeout=2 * DEADLINE_S, text=False)
     verdict = folder / "runs" / "latest" / "verdict.json"
     assert verdict.exists(), done.stderr.decode()
     tables = defaultdict(list)

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.support.console import answers_in
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 
 PLAN = """
 [[target]]

@@ -13,7 +13,7 @@ from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.run_info import RunInfo, read_run_info
 from swarmproof.records.run_directory import RunDirectory
 from tests.support.console import assert_exit
-from tests.support.leftovers import swarmproof
+from tests.support.programs import swarmproof
 
 SCRIPT = """
 import time
