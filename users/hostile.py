@@ -50,7 +50,8 @@ class HostileClient(Client):
 
     def attack(self, kind: str) -> bool:
         """Attack once, as `kind` (of swarmproof.protocols.hostile.KINDS). True when the server handled it."""
-        intended_ns = self.pace.intended()
+        life = self.request_life
+        intended_ns = life.begin(kind)
         call_ns = monotonic_ns()
         if self.failover is not None:  # each node gets its share of the attacks
             self.failover.leave(self._endpoint)
@@ -59,16 +60,15 @@ class HostileClient(Client):
         try:
             wire = SocketWire((self._endpoint.host, self._endpoint.port), gevent.socket, gevent.sleep)
             outcome = play(new_attack(kind, self._protocol, self._random, self._patience_s), wire)
-        except BaseException:
-            self.recording.cancelled(kind, intended_ns, call_ns=call_ns)
+        except BaseException as error:
+            life.interrupted(kind, intended_ns, self._call, error, call_ns=call_ns)
             raise
         return_ns = monotonic_ns()
-        self.pace.returned(return_ns)
         if outcome.handled:
-            self.recording.succeeded(kind, intended_ns, call_ns, return_ns, response=outcome)
+            life.succeeded(kind, intended_ns, call_ns, return_ns, 0, outcome, kind, None)
             return True
         failure = ConnectFailed(outcome.how) if outcome == NO_CONNECTION else CheckFailed(outcome.how)
-        self.recording.failed(kind, intended_ns, call_ns, return_ns, failure)
+        life.failed(kind, intended_ns, call_ns, return_ns, failure, sent=kind)
         if outcome == NO_CONNECTION:
             gevent.sleep(GONE_PAUSE_S)
         return False

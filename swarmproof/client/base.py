@@ -1,9 +1,11 @@
 """One caller of a protocol: sends a request, checks its reply, records what happened.
 
-A protocol's client says how a request is put into bytes (`_encode`) and what its reply must be (`_check`); `Client`
-does the rest: connecting, ids, waiting, backing off from a busy server, stopping, Locust's event, and the
-three timestamps. A client belongs to one greenlet; clients of one user share a connection (`for_lane`). One that speaks
-to several servers at once, as those of a cluster do, builds on `BaseClient` and has connections of its own.
+A protocol's client says how a request is put into bytes (`_encode`) and what its reply must be (`_check`).
+`Client.perform` connects, waits and backs off from a busy server. Its connection checks the id of each reply
+(`Connection._match`, in connections/connection.py). `RequestLife` (request.py) begins and ends the request.
+
+A client belongs to one greenlet; clients of one user share a connection (`for_lane`). One that speaks to several
+servers at once, as those of a cluster do, builds on `BaseClient` and has connections of its own.
 
 A request that fails is recorded and gives None: a scenario goes on as with Locust's own clients, where a failed
 response raises nothing either. Only in `on_connect` and in a ledger's reader does it raise.
@@ -11,11 +13,11 @@ response raises nothing either. Only in `on_connect` and in a ledger's reader do
 
 import copy
 from collections.abc import Callable, Collection
+from functools import partial
 from time import monotonic_ns
 from typing import Any, ClassVar, Final, Protocol, Self
 
 import gevent
-from gevent import getcurrent
 lazy from locust import User
 
 from swarmproof.client.connections.base import BaseConnection
@@ -36,11 +38,11 @@ from swarmproof.client.recording.failures import (
     RequestFailure,
     ServerError,
     ServerRefused,
-    WrongNode,
     allow_error,
 )
 from swarmproof.client.recording.requests import Recording
 from swarmproof.client.recording.start_requests import watch_task_sets
+from swarmproof.client.request import REFUSED, UNSCHEDULED, PushHandler, RequestLife, SetupRequestLife
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load import options
 from swarmproof.load.fleet.listening import protect_ports
@@ -50,7 +52,6 @@ from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.load.scheduling.timing import open_load
 from swarmproof.load.scheduling.timing.pace import Pace
 from swarmproof.load.tracking.call_log import LISTENERS, CallLog, current_log
-from swarmproof.load.tracking.latest_reply import LATEST_REPLY
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.measurements.roles import Role
 
@@ -88,24 +89,7 @@ class OwnExchange(Protocol):
     def run(self, name: str, data: bytes, call: Call, sent: Any, expect: Any) -> tuple[Any, RequestFailure | None]: ...
 
 
-class _Unscheduled(Pace):
-    """The pace of requests that are due when they are made: those of `on_connect`, `on_push` and readers."""
-
-    __slots__ = ()
-
-    def intended(self) -> int:
-        return monotonic_ns()
-
-    def returned(self, return_ns: int, greenlet: Any = None) -> None:
-        pass
-
-    def add_wait(self, waited_ns: int) -> None:
-        pass
-
-
-_UNSCHEDULED: Final = _Unscheduled()
 _NOT_SENT: Final = Call()
-_BREAKER_OPEN: Final = "the circuit breaker is open"
 
 
 class BaseClient:
@@ -135,6 +119,10 @@ class BaseClient:
         self.pace = open_load.new_pace(user)
         self._kernel_times = wants_kernel_times(user)
         self.recording = Recording.of_user(user, self.request_type, endpoint.address)
+        #: Why the latest request returned no result, or None if it did.
+        self.last_failure: RequestFailure | None = None
+        #: Internal: begins and ends each request of this lane.
+        self.request_life = RequestLife(self, self.pace, self.recording)
         self.failover = Failover(user, endpoint.nodes, self.recording.use_node) if endpoint.nodes else None
         self._first_address = endpoint.address
         self.user_url = UserUrl(self, endpoint.nodes) if getattr(user, "reads_host_again", False) else None
@@ -160,9 +148,13 @@ class BaseClient:
         """Return a copy of this client, sharing its connections, for another lane of the user (`--depth`)."""
         lane = copy.copy(self)
         lane.user = user
-        lane.pace = open_load.new_pace(user)
+        lane.use_pace(open_load.new_pace(user))
         lane._call = Call()
         return lane
+
+    def use_pace(self, pace: Pace) -> None:
+        """Internal: schedule the following requests with `pace`."""
+        self.pace, self.request_life = pace, RequestLife(self, pace, self.recording)
 
     def start(self, on_start: Callable[[], None]) -> None:
         """Run the user's `on_start`."""
@@ -193,7 +185,7 @@ class Client(BaseClient):
     """A client with one connection. Subclasses set `request_type`, and define `_session`, `_encode`, `_check`."""
 
     # Every request uses these, and a lane is a copy, whose other attributes are slower.
-    __slots__ = ("_call", "connection", "last_failure", "last_sent_ns", "pace", "recording")
+    __slots__ = ("_call", "connection", "last_failure", "last_sent_ns", "pace", "recording", "request_life")
 
     #: Whether it waits before it replaces a connection that ended without a reply, or with an unreadable one.
     paces_reconnects: ClassVar[bool] = False
@@ -203,8 +195,6 @@ class Client(BaseClient):
         self.connection: BaseConnection = self._connection_to(endpoint)
         self.connector = Connector(self)
         self._has_on_push = defines(user.__class__, "on_push")
-        #: Why the latest request returned no result, or None if it did.
-        self.last_failure: RequestFailure | None = None
         #: When the latest request was sent that did not use `_call`.
         self.last_sent_ns = 0
         if Rehearsal.journal:
@@ -296,17 +286,13 @@ class Client(BaseClient):
         """
         if LISTENERS and observer is None and (found := current_log()) is not None:
             return found.stating(self._request, name, request, length, expect, allow_errors, found, exchange)
-        pace, connection, recording = self.pace, self.connection, self.recording
-        if not connection.is_ready and self._is_direct(has_reply=True):
-            pace, recording = _UNSCHEDULED, recording.in_role(Role.SETUP)
-        intended_ns = pace.intended()
-        if recording.breaker is not None and recording.refuses(name):
-            pace.refused()
-            self.last_failure = ConnectFailed(_BREAKER_OPEN)
+        life, connection = self.request_life, self.connection
+        if not connection.is_ready:
+            life = self._life_while_connecting(has_reply=True)
+        if (intended_ns := life.begin(name)) == REFUSED:
             return None
         call, reply = _NOT_SENT, None
         first_call_ns = busy = 0
-        recording.control.sent += 1
         try:
             while True:
                 if not connection.is_ready:
@@ -333,14 +319,10 @@ class Client(BaseClient):
                     first_call_ns, call, reply = first_call_ns or call.call_ns, _NOT_SENT, None
                     continue
                 if failure is None or allow_error(failure, allow_errors):
-                    call_ns, return_ns = first_call_ns or call.call_ns, call.return_ns
-                    pace.returned(return_ns, greenlet := getcurrent())
-                    keep = LATEST_REPLY.keep  # calling a slot like a method is slower
-                    keep((greenlet, recording.request_type, name, call_ns, reply, request))
-                    recording.succeeded(name, intended_ns, call_ns, return_ns, length, reply)
+                    call_ns = first_call_ns or call.call_ns
+                    life.succeeded(name, intended_ns, call_ns, call.return_ns, length, reply, request, failure)
                     if observer is not None:
-                        observer.add_outcome(outcome_of(self, name, request, call_ns, failure, reply=reply))
-                    self.last_failure = failure
+                        self._observe(observer, name, request, call_ns, failure, reply=reply)
                     return reply if failure is None else None
                 if not isinstance(failure, Busy) or busy == BUSY_RETRIES:
                     break
@@ -348,29 +330,26 @@ class Client(BaseClient):
                 call, reply = _NOT_SENT, None
                 gevent.sleep(min(BUSY_BACKOFF_S * 2**busy, BUSY_BACKOFF_MAX_S))
                 busy += 1
-                recording.resends(name, failure)
+                life.recording.resends(name, failure)
         except RequestFailure as caught:
             failure = caught
         except BaseException as error:
-            if call.return_ns:
-                pace.returned(call.return_ns)
-            recording.interrupted(name, intended_ns, call, error, call_ns=first_call_ns)
+            life.interrupted(name, intended_ns, call, error, call_ns=first_call_ns)
             self.connector.note_interruption(error, call.call_ns)
-            if observer is not None:
-                observer.add_outcome(outcome_of(self, name, request, first_call_ns or call.call_ns, error, reply=reply))
+            self._observe(observer, name, request, first_call_ns or call.call_ns, error, reply=reply)
             raise
-        call_ns, return_ns = first_call_ns or call.call_ns, call.return_ns or monotonic_ns()
-        pace.returned(return_ns)
-        if isinstance(failure, WrongNode):  # a redirected request counts where it ends
-            recording.control.sent -= 1
-        else:
-            failure.sent, failure.request_id = request, call.request_id if call_ns else None
-            if reply is not None:
-                failure.received = reply
-            recording.failed(name, intended_ns, call_ns, return_ns, failure)
-        if observer is not None:
-            observer.add_outcome(outcome_of(self, name, request, call_ns, failure, reply=reply))
-        self._give_up(pace, failure, pauses=not call_ns)
+        call_ns = first_call_ns or call.call_ns
+        life.failed(
+            name,
+            intended_ns,
+            call_ns,
+            call.return_ns or monotonic_ns(),
+            failure,
+            sent=request,
+            reply=reply,
+            request_id=call.request_id,
+            on_recorded=partial(self._observe, observer, name, request, call_ns, failure, reply=reply),
+        )
         return None
 
     #: For calls with expectations, since a subclass may override `perform` without them.
@@ -399,21 +378,17 @@ class Client(BaseClient):
         sent: Any,
     ) -> None:
         """For a fast path: record a scheduled, unobserved request as `_request` would. Raises what is no failure."""
-        return_ns = call.return_ns or monotonic_ns()
-        self.pace.returned(return_ns)
+        life, call_ns, return_ns = self.request_life, call.call_ns, call.return_ns or monotonic_ns()
         if not isinstance(error, RequestFailure):
-            self.recording.interrupted(name, intended_ns, call, error)
-            self.connector.note_interruption(error, call.call_ns)
+            life.interrupted(name, intended_ns, call, error)
+            self.connector.note_interruption(error, call_ns)
             raise error
         if allow_error(error, allow_errors):
-            LATEST_REPLY.keep((getcurrent(), self.recording.request_type, name, call.call_ns, call.reply, sent))
-            self.recording.succeeded(name, intended_ns, call.call_ns, return_ns, response=call.reply)
-        else:
-            error.sent, error.request_id = sent, call.request_id
-            if isinstance(error, CheckFailed) and call.error is not error:  # otherwise `reply` is an earlier one
-                error.received = call.reply
-            self.recording.failed(name, intended_ns, call.call_ns, return_ns, error)
-        self._give_up(self.pace, error, pauses=not call.call_ns)
+            life.succeeded(name, intended_ns, call_ns, return_ns, 0, call.reply, sent, error)
+            return
+        has_reply = isinstance(error, CheckFailed) and call.error is not error  # otherwise `reply` is an earlier one
+        reply = call.reply if has_reply else None
+        life.failed(name, intended_ns, call_ns, return_ns, error, sent=sent, reply=reply, request_id=call.request_id)
 
     def post(self, name: str, request: Any) -> bool:
         """Send a request that gets no reply, and record it as `name`. Returns whether it could be sent."""
@@ -422,19 +397,16 @@ class Client(BaseClient):
         return bool(observer.stating(self._post, name, request, observer))
 
     def _post(self, name: str, request: Any, observer: CallLog | None) -> bool:
-        pace, connection, recording = self.pace, self.connection, self.recording
-        if not connection.is_ready and self._is_direct(has_reply=False):
+        life, connection = self.request_life, self.connection
+        if not connection.is_ready:
             if self.connector.is_in_push and connection.session.is_leaving:
                 return False  # the push crossed the user's goodbye, after which nothing can be sent
-            pace, recording = _UNSCHEDULED, recording.in_role(Role.SETUP)
-        waited_ns = pace.take_wait_ns()  # unnamed limits leave out sends, so the next reply has to show the wait
-        intended_ns, call_ns = pace.intended(), 0
-        if recording.refuses(name):
-            pace.refused()
-            self.last_failure = ConnectFailed(_BREAKER_OPEN)
+            life = self._life_while_connecting(has_reply=False)
+        waited_ns = life.pace.take_wait_ns()  # unnamed limits leave out sends, so the next reply has to show the wait
+        if (intended_ns := life.begin(name)) == REFUSED:
             return False
+        call_ns = 0
         failure: RequestFailure | None = None
-        recording.control.sent += 1
         try:
             if not connection.is_ready and not self.connector.is_in_push:
                 is_connected, began_ns = self.connector.is_prepared, monotonic_ns()
@@ -447,40 +419,42 @@ class Client(BaseClient):
         except RequestFailure as caught:
             failure = caught
         except BaseException as error:
-            recording.interrupted(name, intended_ns, _NOT_SENT, error)
-            if observer is not None:
-                observer.add_outcome(outcome_of(self, name, request, call_ns, error))
+            life.interrupted(name, intended_ns, _NOT_SENT, error)
+            self._observe(observer, name, request, call_ns, error)
             raise
         return_ns = monotonic_ns()
-        pace.returned(return_ns)
-        pace.has_yielded = False  # nothing was waited for
         if observer is not None:
-            observer.add_outcome(outcome_of(self, name, request, call_ns, failure))
+            self._observe(observer, name, request, call_ns, failure)
         if failure is not None:
-            recording.failed(name, intended_ns, call_ns, return_ns, failure)
-            self._give_up(pace, failure, pauses=True)
+            life.failed(name, intended_ns, call_ns, return_ns, failure, sent=request, pauses=True)
             return False
-        if waited_ns:
-            pace.add_wait(waited_ns)
-        recording.goes_one_way(name, return_ns)
-        recording.succeeded(name, intended_ns, call_ns, return_ns)
+        life.posted(name, intended_ns, call_ns, return_ns, waited_ns)
         if not self.connector.is_in_push:
-            self.last_failure, self.last_sent_ns = None, call_ns
+            self.last_sent_ns = call_ns
         return True
 
-    def _is_direct(self, *, has_reply: bool) -> bool:
-        if self.connector.is_in_push and has_reply:
-            raise RuntimeError("code that handles a push cannot wait for a reply; use client.pushes() in a task")
-        return self.connector.is_in_push or self.connector.is_direct
-
-    def _give_up(self, pace: Pace, failure: RequestFailure, *, pauses: bool) -> None:
+    def _life_while_connecting(self, *, has_reply: bool) -> RequestLife:
+        """The requests of `on_connect`, `on_push` and readers are outside the schedule, and have their own role."""
         if self.connector.is_in_push:
-            return
-        if pauses and pace is not _UNSCHEDULED:
-            pace.refused()
-        self.last_failure = failure
-        if pace is _UNSCHEDULED:
-            raise failure
+            if has_reply:
+                raise RuntimeError("code that handles a push cannot wait for a reply; use client.pushes() in a task")
+            return RequestLife(PushHandler(), UNSCHEDULED, self.recording.in_role(Role.SETUP))
+        if self.connector.is_direct:
+            return SetupRequestLife(self, UNSCHEDULED, self.recording.in_role(Role.SETUP))
+        return self.request_life
+
+    def _observe(
+        self,
+        observer: CallLog | None,
+        name: str,
+        request: Any,
+        call_ns: int,
+        failure: BaseException | None,
+        *,
+        reply: Any = None,
+    ) -> None:
+        if observer is not None:
+            observer.add_outcome(outcome_of(self, name, request, call_ns, failure, reply=reply))
 
     def _open(self) -> None:
         """Connect; each attempt is recorded as an operation of its own. Raises ConnectFailed after the deadline."""

@@ -275,7 +275,12 @@ class ProtocolUser(User):
         def fan_in_and_stop() -> None:
             note_end(self)  # before its pace is replaced
             self.__fan_in()
-            self.client.pace = Pace()  # open load is over by then: no arrival is due for what on_stop asks
+            client: Any = self.client
+            # Open load is over by then: no arrival is due for what on_stop asks.
+            if isinstance(client, BaseClient):
+                client.use_pace(Pace())
+            else:
+                client.pace = Pace()
             on_stop()
 
         self.on_start: Callable[[], None] = start_and_fan_out

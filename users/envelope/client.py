@@ -124,6 +124,7 @@ class EnvelopeClient(CallClient):
     # -- checks ----------------------------------------------------------------------------------------------------
 
     def _check(self, name: str, reply: Envelope, fields: Fields | None) -> RequestFailure | None:
+        """The id is already checked: `Connection._match` gives a request only the reply that has its id."""
         if reply == fields:
             return None
         if fields is None:

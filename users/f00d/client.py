@@ -21,10 +21,12 @@ from swarmproof.client.recording.failures import (
     ReplyTimeout,
     RequestFailure,
 )
+from swarmproof.client.request import REFUSED
 from swarmproof.core.units import NS_PER_MS
 from swarmproof.load import options
 from swarmproof.load.locust_adapter.task_starts import has_fresh_sessions
 from swarmproof.load.options import OptionMistake
+from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.protocols.calls.messages import as_bytes
 from swarmproof.protocols.f00d import MAGIC, PACKET_TAILS, RAW_ACK, TOGGLE, packet_heads, wrong_member
 from swarmproof.records.measurements.violations import PAYLOAD
@@ -37,6 +39,7 @@ lazy from swarmproof.users.f00d.user import F00DUser
 RETRIED: Final = (ConnectFailed, ConnectionLost, ReplyTimeout)
 #: The members of a framed acknowledgement that are always compared. So is `state`, if it is a boolean.
 _COMPARED: Final = frozenset({"opcode", "msg_id", "device_id"})
+_ACK_BYTES: Final = len(RAW_ACK)
 
 
 class F00DClient(CheckingClient):
@@ -74,6 +77,7 @@ class F00DClient(CheckingClient):
         self.has_check: bool = getattr(user, "checks_acknowledgements", False)
         #: By state, the members of a framed acknowledgement that has passed. An equal one needs no second check.
         self._accepted: list[dict[str, Any] | None] = [None, None]
+        self._first_failure: RequestFailure | None = None
         super().__init__(user, endpoint)
         self.recording.compares_replies = type(self) is F00DClient  # a subclass may check less
 
@@ -101,42 +105,48 @@ class F00DClient(CheckingClient):
         fails at once. `expect` is as for `JsonRpcUser`. It applies to the JSON object of a framed acknowledgement, and
         otherwise to the bytes of the reply.
         """
-        intended_ns = self.pace.intended()
-        if self.recording.breaker is not None and self.recording.refuses(TOGGLE):
-            self.pace.refused()
+        life = self.request_life
+        if (intended_ns := life.begin(TOGGLE)) == REFUSED:
             return False
         self._first_call_ns = self._call.return_ns = self._attempts_made = 0
-        self._first_failure: RequestFailure | None = None
-        self.recording.control.sent += 1
-        self._started_ns = monotonic_ns()
+        started_ns = monotonic_ns() if samples.collect else 0
         failure: RequestFailure | None = None
+        received = None
         try:
             try:
                 reply = self._attempt(state)
             except self.retried as first:
                 self._first_failure = first
                 reply = self._retrying(self._attempt_again, state)
+            received = reply[1]  # the bytes or the members
             if (accepted := self._accepted[state]) is not None:
                 accepted["msg_id"] = reply.request_id
-            if expect is not ANY or accepted is None or accepted != reply.members:
+            if expect is not ANY or accepted is None or accepted != received:
                 failure = self._check_and_remember(reply, state, expect)
         except RequestFailure as caught:
             failure = caught
         except BaseException as error:
-            self.recording.interrupted(TOGGLE, intended_ns, self._call, error, call_ns=self._first_call_ns)
+            life.interrupted(TOGGLE, intended_ns, self._call, error, call_ns=self._first_call_ns)
             raise
-        return_ns = self._call.return_ns if failure is None else monotonic_ns()
-        self.pace.returned(return_ns)
-        call_ns = self._first_call_ns or intended_ns
+        call_ns, return_ns = self._first_call_ns, self._call.return_ns
         if failure is not None:
-            self.recording.failed(TOGGLE, intended_ns, call_ns, return_ns, failure)
-            if not self._first_call_ns:
-                self.pace.refused()  # it was never sent
+            sent, msg_id = self.payload_of(state), self._call.request_id
+            life.failed(
+                TOGGLE, intended_ns, call_ns, monotonic_ns(), failure, sent=sent, reply=received, request_id=msg_id
+            )
             return False
-        if samples.collect and self._attempts_made == 1:
-            samples.add((return_ns - self._started_ns) / NS_PER_MS)
-        self.recording.succeeded(TOGGLE, intended_ns, call_ns, return_ns, len(RAW_ACK))
+        if started_ns and self._attempts_made == 1:
+            samples.add((return_ns - started_ns) / NS_PER_MS)
+        life.succeeded(TOGGLE, intended_ns, call_ns or intended_ns, return_ns, _ACK_BYTES, received, state, None)
         return True
+
+    def payload_of(self, request: bool) -> dict[str, Any]:
+        """Internal: return the members of a packet, apart from its id."""
+        return {"opcode": TOGGLE, "device_id": self.device_id, "state": request}
+
+    def _encode(self, request_id: int, request: bool) -> tuple[str, bytes, bool]:
+        msg_id = request_id.to_bytes(8).hex()  # faster than formatting
+        return msg_id, self.heads[request] + msg_id.encode() + PACKET_TAILS[request], request
 
     def _attempt_again(self, state: bool) -> Any:
         # Tenacity is slow, so it starts only after a failure, which is replayed here as its first attempt.
@@ -157,8 +167,11 @@ class F00DClient(CheckingClient):
                 connection.open(deadline_s=0, attempt_timeout_s=self.connect_timeout_s)
                 if self._reuses:
                     count_connection(self.user, connection.session)
-            msg_id = connection.next_id().to_bytes(8).hex()  # faster than formatting
-            data = self.heads[state] + msg_id.encode() + PACKET_TAILS[state]
+            if Rehearsal.journal:  # it learns from `_encode` what is sent
+                msg_id, data, _ = self._encode(connection.next_id(), state)
+            else:  # the same, inlined
+                msg_id = connection.next_id().to_bytes(8).hex()
+                data = self.heads[state] + msg_id.encode() + PACKET_TAILS[state]
         except ConnectFailed:
             metrics.not_sent.inc()
             raise

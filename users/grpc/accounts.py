@@ -1,13 +1,14 @@
 """When the calls of a channel are due, and how they are recorded."""
 
 from time import monotonic_ns
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 import gevent
 from gevent import getcurrent
 
 from swarmproof.client.base import BaseClient
 from swarmproof.client.recording.failures import ConnectFailed, ReplyTimeout, ScriptTimeout
+from swarmproof.client.request import BREAKER_OPEN, UNSCHEDULED, RequestLife
 from swarmproof.core.script_objects import attribute_of
 from swarmproof.load.locust_adapter.task_starts import note_request, note_request_end
 from swarmproof.load.scheduling.timing.open_load import OpenPace
@@ -22,13 +23,11 @@ from swarmproof.users.grpc.rpc import Rpc
 if TYPE_CHECKING:
     from swarmproof.users.grpc.background import BackgroundRpc
 
-_BREAKER_OPEN: Final = "the circuit breaker is open"
-
 
 class Accounts:
     """Those of a channel outside the load, which record nothing."""
 
-    def intended(self) -> int:
+    def due_ns(self) -> int:
         """Return when the current greenlet's next call is due; in open load, wait until then."""
         return monotonic_ns()
 
@@ -62,6 +61,8 @@ class LoadAccounts(Accounts):
         self._lanes: dict[Any, BaseClient] = {}
         #: The clients of lanes whose greenlets are not known yet.
         self.new_lanes = [client]
+        #: What records each lane's calls. They may end in the background, so only `after_wait` moves the lane's clock.
+        self._endings: dict[BaseClient, RequestLife] = {}
 
     def _lane_of(self, greenlet: Any) -> BaseClient | None:
         if self.new_lanes:
@@ -69,15 +70,24 @@ class LoadAccounts(Accounts):
             self.new_lanes = [one for one in self.new_lanes if one.user.greenlet is None]
         return self._lanes.get(greenlet)
 
-    def intended(self) -> int:
+    def _parent_lane(self, greenlet: Any) -> BaseClient:
+        return next(filter(None, map(self._lanes.get, lineage(greenlet))), self._first)
+
+    def _ending(self) -> RequestLife:
+        lane = self._lanes.get(current := getcurrent()) or self._parent_lane(current)
+        if (ending := self._endings.get(lane)) is None:
+            ending = self._endings[lane] = RequestLife(lane, UNSCHEDULED, self._recording)
+        return ending
+
+    def due_ns(self) -> int:
         current = getcurrent()
         if (lane := self._lanes.get(current) or self._lane_of(current)) is not None:
-            return lane.pace.intended()
+            return lane.request_life.begin(None)
         if any(attribute_of(one, "greenlet") is current for one in getattr(current, "args", ())):
             raise RuntimeError("this stub is on the channel of another user; make each user's stubs in its on_start")
-        pace = next(filter(None, map(self._lanes.get, lineage(current))), self._first).pace
-        if isinstance(pace, OpenPace):
-            return pace.intended()
+        lane = self._parent_lane(current)
+        if isinstance(lane.pace, OpenPace):
+            return lane.request_life.begin(None)
         now_ns = monotonic_ns()
         return now_ns - note_request(current, now_ns)
 
@@ -102,35 +112,34 @@ class LoadAccounts(Accounts):
                 gevent.sleep(REFUSED_PAUSE_S)
 
     def perform(self, rpc: Rpc) -> None:
-        recording = self._recording
-        if recording.breaker is not None and recording.refuses(rpc.method.path):
-            rpc.abort(ConnectFailed(_BREAKER_OPEN))
+        ending = self._ending()
+        if not ending.admit(rpc.method.path):
+            rpc.abort(ConnectFailed(BREAKER_OPEN))
             if rpc.observer is not None:
                 rpc.observer.on_end(rpc)
             return
-        recording.control.sent += 1
         try:
             rpc.run()
         finally:
             if rpc.method.streams_responses:
-                self._record_stream(rpc)  # type: ignore[arg-type]  # it runs in the background
+                self._record_stream(ending, rpc)  # type: ignore[arg-type]  # it runs in the background
             else:
-                self._record(rpc, rpc.return_ns)
+                self._record(ending, rpc)
 
-    def _record(self, rpc: Rpc, answered_ns: int) -> None:
-        recording, name, failure = self._recording, rpc.method.path, rpc.failure
+    def _record(self, ending: RequestLife, rpc: Rpc) -> None:
+        name, failure, due_ns, call_ns = rpc.method.path, rpc.failure, rpc.intended_ns, rpc.call_ns
         if failure is None or rpc.is_expected:
-            recording.succeeded(
-                name, rpc.intended_ns, rpc.call_ns, answered_ns, length=rpc.received_bytes, response=rpc.response
+            ending.succeeded(
+                name, due_ns, call_ns, rpc.return_ns, rpc.received_bytes, rpc.response, rpc.request, failure
             )
         elif isinstance(failure, GivenUp):
             end_wait()
-            recording.failed(name, rpc.intended_ns, rpc.call_ns, rpc.return_ns, ScriptTimeout())
+            ending.failed(name, due_ns, call_ns, rpc.return_ns, ScriptTimeout(), sent=rpc.request)
         elif isinstance(failure, Cancelled):
-            recording.cancelled(name, rpc.unanswered_since_ns(), call_ns=rpc.call_ns)
+            ending.cancelled(name, rpc.unanswered_since_ns(), call_ns)
         else:
             self._note_violation(rpc)
-            recording.failed(name, rpc.intended_ns, rpc.call_ns, rpc.return_ns, failure)
+            ending.failed(name, due_ns, call_ns, rpc.return_ns, failure, sent=rpc.request)
 
     def _note_violation(self, rpc: Rpc) -> None:
         if isinstance(rpc.failure, Malformed):
@@ -146,13 +155,17 @@ class LoadAccounts(Accounts):
         return life
 
     def on_streaming(self, rpc: BackgroundRpc) -> None:
-        self._recording.succeeded(rpc.method.path, rpc.intended_ns, rpc.call_ns or rpc.sent_ns, rpc.head_ns)
+        self._record_head(self._ending(), rpc, rpc.call_ns or rpc.sent_ns)
 
-    def _record_stream(self, rpc: BackgroundRpc) -> None:
+    @staticmethod
+    def _record_head(ending: RequestLife, rpc: BackgroundRpc, call_ns: int) -> None:
+        ending.succeeded(rpc.method.path, rpc.intended_ns, call_ns, rpc.head_ns, 0, None, rpc.request, None)
+
+    def _record_stream(self, ending: RequestLife, rpc: BackgroundRpc) -> None:
         life, failure, recording = rpc.life, rpc.failure, self._recording
         has_failed = not (failure is None or rpc.is_expected or isinstance(failure, Cancelled))
         if life is None:
-            self._record(rpc, rpc.return_ns)
+            self._record(ending, rpc)
             if failure is None:  # a response of trailers only
                 self.life_of(rpc).complete(rpc.return_ns)
             elif has_failed or isinstance(failure, GivenUp):
@@ -161,9 +174,9 @@ class LoadAccounts(Accounts):
             return
         if not rpc.is_counted:
             if has_failed:
-                self._record(rpc, rpc.return_ns)
+                self._record(ending, rpc)
             else:
-                recording.succeeded(rpc.method.path, rpc.intended_ns, rpc.call_ns, rpc.head_ns)
+                self._record_head(ending, rpc, rpc.call_ns)
         elif has_failed and failure is not None:
             self._note_violation(rpc)
             recording.turn_into_failure(rpc.method.path, rpc.head_ns, failure)

@@ -81,6 +81,7 @@ class Rpc(Exchange):
         "method",
         "observer",
         "received_bytes",
+        "request",
         "response",
         "return_ns",
         "server",
@@ -93,6 +94,8 @@ class Rpc(Exchange):
         self.method = method
         self.block = block
         self.body: Any = body
+        #: The script's message, for the example of a failure; None if it sends a stream.
+        self.request: Any = None
         #: The script's deadline, which the server is told; 0 without one.
         self.expires_ns = 0
         self.waits_for_ready = False

@@ -133,6 +133,7 @@ class FixedClient(Client):
         super().__init__(user, Endpoint(address.host, address.port, tls=address.tls))
         self.recording = FixedRecording(user.environment, address.authority, type(user).__name__)
         self.recording.user = user
+        self.request_life.recording = self.recording
         self.connection.timeout_s = terms.network_timeout_s
 
     def _session(self) -> Session:

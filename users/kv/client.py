@@ -32,8 +32,9 @@ from swarmproof.client.recording.failures import (
     RequestFailure,
     ServerRefused,
 )
-from swarmproof.client.recording.requests import Recording, ends_a_user
+from swarmproof.client.recording.requests import ends_a_user
 from swarmproof.client.recording.servers_words import servers_words
+from swarmproof.client.request import REFUSED, RequestLife
 from swarmproof.core.network.addresses import Host
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load import options
@@ -264,41 +265,35 @@ class KvClient(BaseClient):
     # -- one operation ---------------------------------------------------------------------------------------------
 
     def _operate(self, request: KvRequest, *, anywhere: bool = False, final: bool = False) -> KvReply | None:
-        pace = self.pace
-        intended_ns = pace.intended()
-        op = request.op
+        life, op = self.request_life, request.op
         name = "get stale" if request.stale else op
-        if self.recording.refuses(name):
-            pace.refused()
+        if (intended_ns := life.begin(name)) == REFUSED:
             return None
         if op in WRITES:
             self._seq += 1
             request = request._replace(client_id=self.client_id, seq=self._seq)
         history = recorder.operations
-        identity = 0
-        if history is not None:
-            identity = history.invoke(
-                self._number,
-                op,
-                request.key,
-                request.value,
-                request.expect,
-                stale=request.stale,
-                final=final,
-                due_ns=intended_ns,
-            )
+        identity = self._call.return_ns = 0
         attempts = Attempts(anywhere)
         attempts.read_as = (self.recording, name) if op == GET else None
-        self.recording.control.sent += 1
         try:
+            if history is not None:
+                identity = history.invoke(
+                    self._number,
+                    op,
+                    request.key,
+                    request.value,
+                    request.expect,
+                    stale=request.stale,
+                    final=final,
+                    due_ns=intended_ns,
+                )
             reply = self._try(op, partial(self._attempt, request), attempts, intended_ns)
         except BaseException as error:  # stopped: the history keeps it open, which is `info`
-            self._record_interruption(self.recording, name, intended_ns, attempts, error)
+            self._record_interruption(life, name, intended_ns, attempts, error, sent=request)
             raise
         answered = reply is not None and attempts.failure is None
-        return_ns = self._call.return_ns if answered else monotonic_ns()
-        pace.returned(return_ns)
-        call_ns = attempts.first_call_ns or intended_ns
+        call_ns, return_ns = attempts.first_call_ns, self._call.return_ns if answered else monotonic_ns()
         status = operations.OK if answered else operations.INFO if attempts.doubtful else operations.FAIL
         if history is not None and history is recorder.operations:
             self._complete(history, identity, request, status, return_ns=return_ns, reply=reply, attempts=attempts)
@@ -306,28 +301,26 @@ class KvClient(BaseClient):
             if op in WRITES:
                 self._acknowledged_by = attempts.node
             length = len(reply.value) if reply.value is not None else 0
-            self.recording.succeeded(name, intended_ns, call_ns, return_ns, length=length, response=reply)
+            life.succeeded(name, intended_ns, call_ns or intended_ns, return_ns, length, reply, request, None)
             return reply
         failure = attempts.failure or ConnectFailed(NO_LEADER)
         if attempts.doubtful and not isinstance(failure, CheckFailed):
             failure = OutcomeUnknown(f"{OUTCOME_UNKNOWN}: {failure.text}")
-        self.recording.failed(name, intended_ns, call_ns, return_ns, failure, unknown=attempts.doubtful)
-        if not attempts.first_call_ns:
-            pace.refused()  # it was never sent
+        life.failed(name, intended_ns, call_ns, return_ns, failure, sent=request, unknown=attempts.doubtful)
         return None
 
     def _record_interruption(
-        self, recording: Recording, name: str, intended_ns: int, attempts: Attempts, error: BaseException
+        self, life: RequestLife, name: str, intended_ns: int, attempts: Attempts, error: BaseException, *, sent: Any
     ) -> None:
         """An operation that the store was still refusing when its user stopped has failed; it was not unanswered."""
         refusal, call_ns, now_ns = attempts.failure or attempts._previous, attempts.first_call_ns, monotonic_ns()
         is_persistent = now_ns - (call_ns or intended_ns) >= _REFUSED_FOR_S * NS_PER_S
         if not (ends_a_user(error) and isinstance(refusal, ServerRefused) and is_persistent):
-            recording.interrupted(name, intended_ns, self._call, error, call_ns=call_ns)
+            life.interrupted(name, intended_ns, self._call, error, call_ns=call_ns)
             return
         unknown = attempts.doubtful or attempts.failure is None  # another attempt was under way
         failure = OutcomeUnknown(f"{OUTCOME_UNKNOWN}: {refusal.text}") if unknown else refusal
-        recording.failed(name, intended_ns, call_ns or intended_ns, now_ns, failure, unknown=unknown)
+        life.failed(name, intended_ns, call_ns or intended_ns, now_ns, failure, sent=sent, unknown=unknown)
 
     @staticmethod
     def _complete(

@@ -118,7 +118,8 @@ class KvUser(ProtocolUser):
         reading = Reading(written, run, options.value(environment.parsed_options, "catch_up"))
         # The host may have been typed into the web form.
         user.client = user._final_client(written.writer.host if written.writer else cls.target(environment))
-        user.client.reading, user.client.pace = reading, Pace()
+        user.client.reading = reading
+        user.client.use_pace(Pace())
         KvUser._final_user = user
         try:
             keys, others = written.names.get(KEYS), {name: some for name, some in written.names.items() if name != KEYS}

@@ -10,6 +10,7 @@ from typing import Any, Final, NamedTuple, TypedDict, Unpack
 
 from swarmproof.client.recording.failures import ConnectFailed, ServerRefused
 from swarmproof.client.recording.requests import Recording
+from swarmproof.client.request import REFUSED, RequestLife
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.protocols.kv import GET, NOT_LEADER, PUT, UNKNOWN, KvReply
 from swarmproof.protocols.kv import OK as ANSWERED
@@ -74,20 +75,17 @@ class AskingClient(KvClient):
         node, question = where.get("node"), Question(call, reads=reads)
         if node is not None and (where.get("traceless") or where.get("final")):
             return self._ask_outside_load(question, node, (model, what, key, value), where)
-        pace, recording = self.pace, self._recording_of(model)
-        intended_ns = pace.intended()
-        if recording.refuses(what):
-            pace.refused()
+        life = RequestLife(self, self.pace, self._recording_of(model))
+        if (intended_ns := life.begin(what)) == REFUSED:
             return None
-        log = recorder.events
-        identity = 0
-        if log is not None:
-            number = node.id if node is not None else None
-            identity = log.invoke(self._number, model, what, key, value, node=number, final=where.get("final", False))
+        log, sent = recorder.events, (key, value)
+        identity = self._call.return_ns = 0
         attempts = Attempts(node is not None or where.get("anywhere", False))
-        attempts.read_as = (recording, what) if reads else None
-        recording.control.sent += 1
+        attempts.read_as = (life.recording, what) if reads else None
         try:
+            if log is not None:
+                number, is_final = node.id if node is not None else None, where.get("final", False)
+                identity = log.invoke(self._number, model, what, key, value, node=number, final=is_final)
             if node is not None:
                 reply = self._ask_once(question, node, attempts)
             else:
@@ -96,24 +94,20 @@ class AskingClient(KvClient):
         except BaseException as error:  # stopped: without an answer the event stays open, which is `info`
             if question.is_answered and self._call.return_ns and log is not None and log is recorder.events:
                 _complete(log, identity, question, attempts, self._call.return_ns)
-            self._record_interruption(recording, what, intended_ns, attempts, error)
+            self._record_interruption(life, what, intended_ns, attempts, error, sent=sent)
             raise
         answered = reply is not None and attempts.failure is None
-        return_ns = self._call.return_ns if answered else monotonic_ns()
-        pace.returned(return_ns)
-        call_ns = attempts.first_call_ns or intended_ns
+        call_ns, return_ns = attempts.first_call_ns, self._call.return_ns if answered else monotonic_ns()
         if log is not None and log is recorder.events:
             _complete(log, identity, question, attempts, return_ns if answered else None)
         if answered:
             name = what if question.not_done is None else f"{what} {NOT_DONE}"
-            recording.succeeded(name, intended_ns, call_ns, return_ns, response=question.answer)
+            life.succeeded(name, intended_ns, call_ns or intended_ns, return_ns, 0, question.answer, sent, None)
             return Answer(question.answer, question.not_done is None)
         failure = attempts.failure or ConnectFailed(NO_LEADER)
         if attempts.doubtful:
             failure = OutcomeUnknown(f"{OUTCOME_UNKNOWN}: {failure.text}")
-        recording.failed(what, intended_ns, call_ns, return_ns, failure, unknown=attempts.doubtful)
-        if not attempts.first_call_ns:
-            pace.refused()  # it was never sent
+        life.failed(what, intended_ns, call_ns, return_ns, failure, sent=sent, unknown=attempts.doubtful)
         return None
 
     def _ask_outside_load(

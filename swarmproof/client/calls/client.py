@@ -247,7 +247,7 @@ class CallClient(CheckingClient):
     def serve_reader(self, recording: Recording, timeout_s: float) -> None:
         """Take this client out of the load: its failures raise, and only `recording` hears of its requests."""
         endpoint = self.connection.endpoint
-        self.recording = self.push_recording = recording
+        self.recording = self.push_recording = self.request_life.recording = recording
         self.timeout_s = max(self.timeout_s, timeout_s)
         limit_bytes = max(endpoint.max_message_bytes, READER_MESSAGE_BYTES)
         self.connection = self._connection_to(endpoint._replace(max_message_bytes=limit_bytes))

@@ -138,7 +138,10 @@ class Connection(BaseConnection):
             self.send(data)
 
     def _match(self, replies: Any, read_bytes: int = 0) -> list[Call]:
-        """Whose replies these are; each has its own then."""
+        """The check of the id: give each reply to the waiting request with that id, and return those requests.
+
+        The router reports a reply whose id is unknown, or was already answered, as a violation.
+        """
         timed, pending = self._timed, self._pending
         now_ns = monotonic_ns() if timed is None else self._now()
         calls: list[Call] = []
