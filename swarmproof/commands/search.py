@@ -31,12 +31,12 @@ lazy from swarmproof.supervisor.api.locust_settings import with_settings
 lazy from swarmproof.supervisor.api.options import RunOptions, as_json
 lazy from swarmproof.supervisor.plan.errors import PlanError
 lazy from swarmproof.supervisor.plan.overrides import Overrides, parsed
-lazy from swarmproof.supervisor.search.capacity.goal import Wishes
+lazy from swarmproof.supervisor.search.capacity.goal import CapacityOptions
 lazy from swarmproof.supervisor.search.capacity.results import find_capacity
-lazy from swarmproof.supervisor.search.explore.explorer import Explorer, Scope, check_scope
+lazy from swarmproof.supervisor.search.explore.explorer import Explorer, ExploreScope, check_scope
 lazy from swarmproof.supervisor.search.explore.results import summary_of
 lazy from swarmproof.supervisor.search.repeat import repeat
-lazy from swarmproof.supervisor.search.series import Series, Settings
+lazy from swarmproof.supervisor.search.series import RunSeries, SeriesSettings
 lazy from swarmproof.supervisor.search.shrink.results import shrink_run
 lazy from swarmproof.supervisor.search.variants import BasePlan
 lazy from swarmproof.targets.network.proxy.toxics.values import parse_bytes
@@ -113,7 +113,7 @@ def capacity(
         private_logs=private_logs,
     )
     base = BasePlan.open(plan, given)
-    wishes = Wishes(thresholds or [], faults or [], by, arrivals, max_rate, max_users, warm_up, hold)
+    wishes = CapacityOptions(thresholds or [], faults or [], by, arrivals, max_rate, max_users, warm_up, hold)
     raise typer.Exit(find_capacity(base, wishes, settings))
 
 
@@ -169,9 +169,9 @@ def explore(
         private_logs=private_logs,
     )
     base = BasePlan.open(plan, given)
-    scope = Scope(all_faults, services or (), kinds or (), max_runs, fail_fast)
+    scope = ExploreScope(all_faults, services or (), kinds or (), max_runs, fail_fast)
     check_scope(base, scope)
-    series = Series("explore", base, settings)
+    series = RunSeries("explore", base, settings)
     explorer = Explorer(series, scope)
     faults = [experiment.faults[0].spec for experiment in explorer.singles]
     raise typer.Exit(series.conduct(explorer.search, lambda: summary_of(explorer, series), faults))
@@ -223,10 +223,14 @@ def repeat_run(plan: str, given: Mapping[str, Any], launch: Mapping[str, Any], o
     return repeat(base, plan, options, given["repeat"], settings)
 
 
-def _settings(out: Path, budget: str | None, max_disk: str | None, markdown: Path | None, **flags: bool) -> Settings:
+def _settings(
+    out: Path, budget: str | None, max_disk: str | None, markdown: Path | None, **flags: bool
+) -> SeriesSettings:
     budget_s = math.inf if budget is None else parsed("--for: ", parse_duration_s, budget)
     if budget_s <= 0:
         raise PlanError("--for must be longer than zero, such as 10m")
     if markdown is not None and (markdown.is_dir() or not markdown.parent.is_dir()):
         raise PlanError(f"--markdown {markdown} cannot be written; name a file in an existing folder")
-    return Settings(out, budget_s, parsed("--max-disk: ", parse_bytes, max_disk or DEFAULT_MAX_DISK), markdown, **flags)
+    return SeriesSettings(
+        out, budget_s, parsed("--max-disk: ", parse_bytes, max_disk or DEFAULT_MAX_DISK), markdown, **flags
+    )

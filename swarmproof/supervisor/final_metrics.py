@@ -47,7 +47,7 @@ class FinalMetrics:
         if (handover := Handover.take(self._home)) is None:
             return
         try:
-            server = self._open.enter_context(_Server(handover.host, handover.port))
+            server = self._open.enter_context(_MetricsServer(handover.host, handover.port))
         except OSError as error:
             self._printer.warn(f"cannot serve the final metrics at {handover.host}:{handover.port}: {error.strerror}")
             return
@@ -108,7 +108,7 @@ class _Handler(WSGIRequestHandler):
         """The console belongs to the result."""
 
 
-class _Server(ThreadingMixIn, WSGIServer):
+class _MetricsServer(ThreadingMixIn, WSGIServer):
     daemon_threads = True
 
     def __init__(self, host: str, port: int) -> None:

@@ -1,4 +1,4 @@
-"""Turns a plan's [load] table and the addresses of its targets into the `Load` that Locust is started with."""
+"""Turns a plan's [load] table and the addresses of its targets into the `LoadSpec` that Locust is started with."""
 
 import socket
 from collections.abc import Sequence
@@ -8,7 +8,7 @@ from swarmproof.core.network.local_hosts import leads_to_loopback
 from swarmproof.load.startup.jobs import STATED_TCP_VARIABLE
 from swarmproof.protocols.default_schemes import SCHEME_OF_SCENARIO
 from swarmproof.protocols.host_forms import with_scheme
-from swarmproof.supervisor.launcher.locust_process import Load
+from swarmproof.supervisor.launcher.locust_process import LoadSpec
 from swarmproof.supervisor.launcher.scenarios import is_built_in
 from swarmproof.supervisor.load_hosts import environment_for, hosts_for, hosts_for_own, refuse_unrouted_host
 from swarmproof.supervisor.plan.outside import LOCAL_HOSTS, addresses_in
@@ -22,7 +22,7 @@ from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.process import ChildProcess
 
 
-def describe_load(request: RunRequest, scenario: Path, targets: Sequence[Target]) -> Load:
+def describe_load(request: RunRequest, scenario: Path, targets: Sequence[Target]) -> LoadSpec:
     """The load that the request asks for, on these started targets."""
     resolved, load = request.resolved, request.plan.load
     hosts = choose_hosts(resolved, targets)
@@ -38,7 +38,7 @@ def describe_load(request: RunRequest, scenario: Path, targets: Sequence[Target]
     env = environment_for(load.env, targets)
     if addresses and _states_tcp(request.plan, targets, addresses[0]):
         env[STATED_TCP_VARIABLE] = "1"
-    return Load(
+    return LoadSpec(
         scenario,
         users=load.users,
         spawn_rate=load.spawn_rate,

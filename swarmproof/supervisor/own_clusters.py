@@ -5,7 +5,7 @@ from functools import partial
 from pathlib import Path
 
 from swarmproof.load.startup.launch import Launch
-from swarmproof.supervisor.launcher.locust_process import Load, LocustFleet
+from swarmproof.supervisor.launcher.locust_process import LoadSpec, LocustFleet
 from swarmproof.supervisor.launcher.scenarios import is_built_in
 from swarmproof.supervisor.load_hosts import environment_for
 from swarmproof.supervisor.plan.schema import Plan
@@ -26,7 +26,7 @@ def prepare_own_clusters(testbed: Testbed, plan: Plan, files: Sequence[Path], la
         nodes = [(member.host, member.port) for member in cluster.members]
         env = environment_for(plan.load.env, testbed.targets)
         hosts = {"host": host if is_loaded else cluster.address}
-        load = Load(files[0], 1, hosts=hosts, options=plan.load.locust_options, launch=launch, files=files, env=env)
+        load = LoadSpec(files[0], 1, hosts=hosts, options=plan.load.locust_options, launch=launch, files=files, env=env)
         fleet = LocustFleet(testbed.run, load, testbed.guard, testbed.say)
         directory = testbed.run.nodes_dir / cluster.name / "leader"
         return fleet.role_server(directory, addresses, nodes, is_loaded=is_loaded)

@@ -52,7 +52,7 @@ def start_all(
         if target.is_in_service():
             say(target.ready_line())
 
-    walk = _Walk(start)
+    walk = _GraphWalk(start)
     try:
         walk.run(_predecessors(targets, order))
         if len(targets) > 1:  # one target, such as an init step, may have written to another
@@ -78,7 +78,7 @@ def stop_all(targets: Sequence[Target], order: Edges | None = None) -> list[str]
             problems.append(f"{target.name}: {error}")
 
     before = _predecessors(targets, order)
-    _Walk(stop).run({target: [other for other in targets if target in before[other]] for target in targets})
+    _GraphWalk(stop).run({target: [other for other in targets if target in before[other]] for target in targets})
     return problems + [
         f"{member.name} could not be stopped (pid {member.process.pid})"
         for member in members
@@ -101,7 +101,7 @@ def _predecessors(targets: Sequence[Target], order: Edges | None) -> dict[Target
     }
 
 
-class _Walk:
+class _GraphWalk:
     """Applies an action to the targets of a graph, each in a thread. Only the caller's thread begins new ones."""
 
     def __init__(self, action: Callable[[Target], None]) -> None:

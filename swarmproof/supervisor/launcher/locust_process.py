@@ -82,7 +82,7 @@ _NOT_FOR_THE_READER: Final = (
 
 
 @dataclass(frozen=True)
-class Load:
+class LoadSpec:
     """How to run a scenario. `hosts`: option name without dashes -> address, such as {"host": "tcp://..."}."""
 
     scenario: Path
@@ -130,7 +130,7 @@ def _typed(launch: Launch, *without: str) -> list[str]:
     return [*kept, "--processes", "0", "--exit-code-on-error", "1"] if launch.is_main_job else []
 
 
-def _script_arguments(load: Load, options: Mapping[str, Any]) -> list[str]:
+def _script_arguments(load: LoadSpec, options: Mapping[str, Any]) -> list[str]:
     """Return the user classes and options of the load. Classes come first, where no option can take them as values."""
     return [*load.launch.classes, *pack(options), *load.launch.passed]
 
@@ -141,7 +141,7 @@ class LocustFleet:
     def __init__(
         self,
         run: RunDirectory,
-        load: Load,
+        load: LoadSpec,
         guard: Guard,
         say: Callable[[str], None],
         commander_job: Callable[..., LoadJob] = LoadJob,
@@ -423,7 +423,7 @@ class LocustFleet:
             return f"{who} died during the run, and its unreported results are lost{reasons}"
         return None
 
-    def _commander_arguments(self, run: RunDirectory, load: Load) -> list[str]:
+    def _commander_arguments(self, run: RunDirectory, load: LoadSpec) -> list[str]:
         own = "--" if is_built_in(load.scenario) else PREFIX  # the locustfile may use the same names
         arguments = [f"{own}run-dir", str(run.path.resolve()), "-u", str(load.users)]
         arguments += ["-r", f"{load.spawn_rate if load.spawn_rate is not None else load.users:g}"]

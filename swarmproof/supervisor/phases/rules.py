@@ -31,7 +31,7 @@ OVER_WITHIN_S: Final = 900.0
 HOW_LONG: Final = f"until its recovery is decided ({MIN_CLOSING_S:g} to {MAX_CLOSING_S:g} s past the deadline)"
 
 
-class _Wait(NamedTuple):
+class _PhaseWait(NamedTuple):
     #: The words after "waiting for"; "" for a planned time.
     text: str
     until_s: float
@@ -111,7 +111,7 @@ def decide(state: LoadState, evidence: Callable[[], Awaited | None]) -> tuple[Cu
         deadline_s = state.deadline.at_ns / NS_PER_S
         cap_s = max(cap_s, deadline_s + MAX_CLOSING_S)
         if state.now_s < deadline_s:
-            waits.append(_Wait("", deadline_s))
+            waits.append(_PhaseWait("", deadline_s))
         elif state.can_send and all(wait.until_s <= state.now_s for wait in waits):
             waits += _for_recovery(state, state.deadline, evidence())
     running = [wait for wait in waits if state.now_s < wait.until_s]
@@ -125,32 +125,32 @@ def decide(state: LoadState, evidence: Callable[[], Awaited | None]) -> tuple[Cu
     )
 
 
-def _for_faults(state: LoadState) -> Iterator[_Wait]:
+def _for_faults(state: LoadState) -> Iterator[_PhaseWait]:
     faults = state.faults
     for record, spec in faults.acting:
         planned_s = record.requested_ns / NS_PER_S + spec.duration_s
         victim = record.chosen or record.target
         text = f"{victim} to come back" if record.is_deadly and record.took_effect else f"{record.kind} {victim} to end"
-        yield _Wait(text if state.now_s > planned_s else "", planned_s + OVER_WITHIN_S)
+        yield _PhaseWait(text if state.now_s > planned_s else "", planned_s + OVER_WITHIN_S)
     free_s = max((fault.healed_ns or 0 for fault in faults.healed), default=0) / NS_PER_S
     for fault in (*faults.pending[:1], *faults.pending[1:][-1:]):  # the next to show, and the last for the limit
         due_s = state.start_s + fault.due_s
         is_late = state.now_s > due_s and not faults.acting
         text = f"the injection of {fault.spec.what}{fault.spec.condition}" if is_late else ""
-        yield _Wait(text, max(due_s, free_s, state.logging_in_s) + INJECTED_WITHIN_S)
+        yield _PhaseWait(text, max(due_s, free_s, state.logging_in_s) + INJECTED_WITHIN_S)
 
 
-def _for_users(state: LoadState) -> Iterator[_Wait]:
+def _for_users(state: LoadState) -> Iterator[_PhaseWait]:
     """A ramp or a warm-up that outlasts the faults is not cut short."""
     load = state.info.load
     if state.now_s < max(state.spawning_s, state.start_s + state.warm_up_s) + MIN_CLOSING_S:
         ramp_s = load.users / load.spawn_rate if load.users and load.spawn_rate else 0.0
         is_last = state.deadline and state.deadline.at_ns < state.now_s * NS_PER_S
         text = "all users to start" if is_last and state.spawning_s >= state.now_s else ""
-        yield _Wait(text, state.start_s + max(ramp_s, state.warm_up_s) + MAX_CLOSING_S)
+        yield _PhaseWait(text, state.start_s + max(ramp_s, state.warm_up_s) + MAX_CLOSING_S)
 
 
-def _for_classes(state: LoadState) -> Iterator[_Wait]:
+def _for_classes(state: LoadState) -> Iterator[_PhaseWait]:
     """The stages and iterations of a class are not cut short either, unless its iterations make no progress."""
     profile = state.info.load.profile
     is_last = state.deadline and not state.faults.pending and state.deadline.at_ns < state.now_s * NS_PER_S
@@ -163,35 +163,35 @@ def _for_classes(state: LoadState) -> Iterator[_Wait]:
                 task_starts = (state.classes.get(before.name) or ClassAccount()).task_starts
                 last_s = max([state.start_s + last_change_s(before), *task_starts]) + before.stop_timeout_s
                 text = f"{group.name} to start after {awaited_names(group)}" if is_last else ""
-                yield _Wait(text, last_s + MAX_CLOSING_S)
+                yield _PhaseWait(text, last_s + MAX_CLOSING_S)
         elif group.iterations and group.end_s is None:
             last_second = max(account.running, default=0)
             has_users = account.running[last_second] > 0 and last_second > state.now_s - MIN_CLOSING_S
             if has_users or (account.task_starts.total() < group.iterations and (group.rate or not account.ends)):
                 text = f"the iterations of {group.name}" if is_last else ""
-                yield _Wait(text, max([planned_s, *account.task_starts]) + MAX_CLOSING_S)
+                yield _PhaseWait(text, max([planned_s, *account.task_starts]) + MAX_CLOSING_S)
         elif state.now_s < (until_s := planned_s + MIN_CLOSING_S):
-            yield _Wait(f"the schedule of {name_some(group.classes)}" if is_last else "", until_s)
+            yield _PhaseWait(f"the schedule of {name_some(group.classes)}" if is_last else "", until_s)
 
 
-def _for_backlogs(state: LoadState, deadline_s: float) -> Iterator[_Wait]:
+def _for_backlogs(state: LoadState, deadline_s: float) -> Iterator[_PhaseWait]:
     """A delay that seems to stay is watched for a while too, because a slow fall takes time to show."""
     faults = [FaultPeriod.of(fault) for fault in state.faults.healed if fault.took_effect]
     for name, (allowed_s, delays) in state.delays.items() if faults else ():
         course = Backlog(delays, allowed_s, state.info, faults, end_ns=int(state.now_s * NS_PER_S)).course
         if course not in (Course.NORMAL, Course.LATE):
             limit_s = MAX_CLOSING_S if course in (Course.FALLING, Course.TOO_EARLY) else LATE_WATCH_S
-            yield _Wait(f"{name} to catch up", deadline_s + limit_s)
+            yield _PhaseWait(f"{name} to catch up", deadline_s + limit_s)
 
 
-def _for_recovery(state: LoadState, deadline: Deadline, requests: Awaited | None) -> Iterator[_Wait]:
+def _for_recovery(state: LoadState, deadline: Deadline, requests: Awaited | None) -> Iterator[_PhaseWait]:
     deadline_s = deadline.at_ns / NS_PER_S
     if requests:  # their records lag behind the clock, or stand still with a generator that hangs
-        yield _Wait(requests.text, state.now_s if requests.is_capped else deadline_s + MAX_CLOSING_S)
+        yield _PhaseWait(requests.text, state.now_s if requests.is_capped else deadline_s + MAX_CLOSING_S)
     if state.faults.held:
         return
     yield from _for_backlogs(state, deadline_s)
     if state.services_away:
-        yield _Wait(f"{name_some(state.services_away)} to come back", deadline_s + LATE_WATCH_S)
+        yield _PhaseWait(f"{name_some(state.services_away)} to come back", deadline_s + LATE_WATCH_S)
     if idle := sorted(name for name, at_s in state.last_writes.items() if at_s * NS_PER_S < deadline.healed_ns):
-        yield _Wait(f"a write to {name_some(idle)}", deadline_s + LATE_WATCH_S)
+        yield _PhaseWait(f"a write to {name_some(idle)}", deadline_s + LATE_WATCH_S)

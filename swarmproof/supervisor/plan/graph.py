@@ -25,7 +25,7 @@ from swarmproof.targets.tables import TargetTable
 Edges = Mapping[str, Collection[str]]
 
 
-class Graph:
+class DependencyGraph:
     """The dependency graph of target tables. Raises PlacedError for an unknown target or field, and for a cycle."""
 
     def __init__(self, tables: Sequence[TargetTable]) -> None:

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from swarmproof.faults.needs import ResolvedFault, Wiring
 from swarmproof.faults.schedule import FaultSpec
 from swarmproof.supervisor.plan.aims import Aims
-from swarmproof.supervisor.plan.graph import Graph
+from swarmproof.supervisor.plan.graph import DependencyGraph
 from swarmproof.targets.tables import TargetTable
 
 
@@ -17,14 +17,14 @@ class Services:
 
     # It is derived from a plan, so it takes no part when pydantic compares two plans.
     tables: tuple[TargetTable, ...] = field(compare=False)
-    graph: Graph = field(compare=False)
+    graph: DependencyGraph = field(compare=False)
     aims: Aims = field(compare=False)
 
     @classmethod
     def of(cls, tables: Sequence[TargetTable]) -> Services:
         """Analyse the tables. Raises PlacedError for an unknown reference or a dependency cycle."""
         tables = tuple(tables)
-        return cls(tables, Graph(tables), Aims(tables))
+        return cls(tables, DependencyGraph(tables), Aims(tables))
 
     def describes(self, tables: Sequence[TargetTable]) -> bool:
         """Whether it was made from these table objects."""

@@ -65,7 +65,7 @@ class _BusyError(QueryError):
         self.retry_after_s = float(retry_after) if retry_after.isdecimal() else 0.0
 
 
-class _Reply(NamedTuple):
+class _HttpReply(NamedTuple):
     status: int
     headers: email.message.Message
     body: bytes
@@ -83,7 +83,7 @@ class Matrix(NamedTuple):
     warnings: list[str]
 
 
-class Steps(NamedTuple):
+class RangeSteps(NamedTuple):
     """The parameters of a range query, in seconds of the server's clock."""
 
     start: int
@@ -98,7 +98,7 @@ class _NoRedirects(urllib.request.HTTPRedirectHandler):
         return None
 
 
-class Api:
+class PrometheusApi:
     """Its requests together end within `within_s`. Errors of all methods: QueryError."""
 
     def __init__(self, table: PrometheusTable, within_s: float) -> None:
@@ -122,7 +122,7 @@ class Api:
             pass
         raise _not_the_api()
 
-    def query_range(self, query: str, steps: Steps) -> Matrix:
+    def query_range(self, query: str, steps: RangeSteps) -> Matrix:
         data, warnings = self._get("query_range", {"query": query, **steps._asdict()})
         try:
             if any(one.get("histograms") for one in data["result"]):
@@ -157,7 +157,7 @@ class Api:
         )
         return retrying(lambda: self._content(self._exchange(endpoint, parameters)))
 
-    def _content(self, reply: _Reply) -> tuple[Any, list[str]]:
+    def _content(self, reply: _HttpReply) -> tuple[Any, list[str]]:
         """Return its data and its warnings."""
         status, headers, body = reply
         if 300 <= status < 400:
@@ -179,7 +179,7 @@ class Api:
         partial = [PARTIAL] if content.get("isPartial") else []
         return content.get("data"), [*partial, *map(self.shown, warnings)]
 
-    def _error(self, reply: _Reply, content: Mapping[str, Any]) -> QueryError:
+    def _error(self, reply: _HttpReply, content: Mapping[str, Any]) -> QueryError:
         if content.get("status") == "error":
             error = self.shown(f"{content.get('errorType', reply.status)}: {content.get('error', '')}")
             text, step = f"Prometheus answered {error}", _STEPS_BY_STATUS.get(reply.status, "see its log")
@@ -192,14 +192,14 @@ class Api:
             return _BusyError(text, reply.headers.get("Retry-After", ""))
         return QueryError(text, next_step=step)
 
-    def _exchange(self, endpoint: str, parameters: Mapping[str, object]) -> _Reply:
+    def _exchange(self, endpoint: str, parameters: Mapping[str, object]) -> _HttpReply:
         """A thread waits for the reply, because a socket's timeout bounds neither a name lookup nor a trickle."""
         timeout_s = min(TIMEOUT_S, self._deadline_s - time.monotonic())
         if timeout_s <= 0:
             raise QueryError("the earlier queries used up the time for Prometheus", next_step=NARROW)
         query = urlencode({**parameters, "timeout": f"{_SERVER_SHARE * timeout_s:.3f}"})
         url = f"{self._url}/api/v1/{endpoint}?{'&'.join(filter(None, (self._parameters, query)))}"
-        reply: Future[_Reply] = Future()
+        reply: Future[_HttpReply] = Future()
 
         def fetch() -> None:
             try:
@@ -222,7 +222,7 @@ class Api:
                 f"cannot reach Prometheus at {self.shown(self._url)}: {why}", next_step=_CHECK_URL
             ) from None
 
-    def _fetch(self, url: str, timeout_s: float) -> _Reply:
+    def _fetch(self, url: str, timeout_s: float) -> _HttpReply:
         handlers: list[urllib.request.BaseHandler] = [_NoRedirects()]
         if port_of(url):  # a proxy would get the credentials, and ask its own machine
             handlers.append(urllib.request.ProxyHandler({}))
@@ -234,7 +234,7 @@ class Api:
         except urllib.error.HTTPError as error:
             response = error
         with response:
-            return _Reply(response.status, response.headers, response.read(MAX_REPLY_BYTES + 1))
+            return _HttpReply(response.status, response.headers, response.read(MAX_REPLY_BYTES + 1))
 
 
 def _pause_s(state: RetryCallState) -> float:

@@ -9,8 +9,8 @@ from swarmproof.core.redaction import redact
 from swarmproof.records.prometheus import Answer, Answers, Series, is_hint
 from swarmproof.records.promql import reach_of, selectors_of
 from swarmproof.supervisor.plan.prometheus_table import PrometheusTable
-from swarmproof.supervisor.prometheus.api import Api, Matrix, QueryError
-from swarmproof.supervisor.prometheus.period import Period
+from swarmproof.supervisor.prometheus.api import Matrix, PrometheusApi, QueryError
+from swarmproof.supervisor.prometheus.period import QueryPeriod
 from swarmproof.supervisor.prometheus.scrape_queries import ScrapeQueries, shortest_interval_s
 from swarmproof.supervisor.prometheus.scrapes import late_start, scraped_series
 
@@ -35,12 +35,12 @@ def ask(table: PrometheusTable, begin_s: float, end_s: float, on_wait: Callable[
 
     Ctrl-C ends only the asking.
     """
-    api, offset_s = Api(table, WITHIN_S + table.wait), 0.0
+    api, offset_s = PrometheusApi(table, WITHIN_S + table.wait), 0.0
     found = {name: Answer(redact(query), problem="the query was interrupted") for name, query in table.queries.items()}
     try:
         now_s = api.now()
         ahead_s, offset_s = now_s - time.monotonic(), round(now_s - time.time(), 3)
-        period = Period(begin_s + ahead_s, end_s - begin_s)
+        period = QueryPeriod(begin_s + ahead_s, end_s - begin_s)
         late = {name: query for name, query in table.queries.items() if _update(found, name, api, query, period)}
         if late and table.wait:
             on_wait()
@@ -58,7 +58,7 @@ def _failed(query: str, error: QueryError) -> Answer:
     return Answer(redact(query), problem=error.problem.sentence, next_step=error.problem.next_step)
 
 
-def _update(found: dict[str, Answer], name: str, api: Api, query: str, period: Period) -> bool:
+def _update(found: dict[str, Answer], name: str, api: PrometheusApi, query: str, period: QueryPeriod) -> bool:
     """Ask one query, and return whether a scrape may be still to come. An error keeps an earlier answer."""
     try:
         found[name], is_awaited = _answer(api, query, period)
@@ -69,21 +69,21 @@ def _update(found: dict[str, Answer], name: str, api: Api, query: str, period: P
     return is_awaited
 
 
-def _await_scrapes(api: Api, queries: list[str], period: Period, wait_s: float) -> None:
+def _await_scrapes(api: PrometheusApi, queries: list[str], period: QueryPeriod, wait_s: float) -> None:
     until_s = time.monotonic() + wait_s
     while queries and (left_s := until_s - time.monotonic()) > 0:
         time.sleep(min(_ASK_AGAIN_S, left_s))
         queries = [query for query in queries if _is_awaited(ScrapeQueries(api, period), query, period)]
 
 
-def _is_awaited(own: ScrapeQueries, query: str, period: Period) -> bool:
+def _is_awaited(own: ScrapeQueries, query: str, period: QueryPeriod) -> bool:
     try:
         return any(source.is_awaited for source in own.sources(own.metrics(selectors_of(query)), period.steps()))
     except QueryError:
         return False
 
 
-def _answer(api: Api, query: str, period: Period) -> tuple[Answer, bool]:
+def _answer(api: PrometheusApi, query: str, period: QueryPeriod) -> tuple[Answer, bool]:
     # This shows the query's own errors, and its labels. The values are asked for after their timestamps, because a
     # scrape that arrived in between would get the value before it.
     first, own = api.query_range(query, period.steps()), ScrapeQueries(api, period)
@@ -116,7 +116,7 @@ def _unscraped(query: str) -> QueryError:
     return QueryError("the query reads no metric that was scraped during the load", next_step=_CHECK_NAMES)
 
 
-def _bounded(api: Api, series: Series) -> Series:
+def _bounded(api: PrometheusApi, series: Series) -> Series:
     labels = {api.shown(key): api.shown(value) for key, value in list(series.labels.items())[:_MAX_LABELS]}
     longest = sorted(series.gaps, key=lambda gap: -gap.missed)[:_MAX_GAPS]
     return replace(series, labels=labels, gaps=tuple(gap._replace(target=api.shown(gap.target)) for gap in longest))

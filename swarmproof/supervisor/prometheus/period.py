@@ -3,7 +3,7 @@
 import math
 from typing import Final, NamedTuple
 
-from swarmproof.supervisor.prometheus.api import RawSeries, Steps
+from swarmproof.supervisor.prometheus.api import RangeSteps, RawSeries
 
 #: The API refuses more than 11,000 points for a series.
 MAX_STEPS: Final = 10_000
@@ -18,27 +18,27 @@ BEFORE_S: Final = 300.0
 AFTER_S: Final = 120.0
 
 
-class Period(NamedTuple):
+class QueryPeriod(NamedTuple):
     """`begin_s` is on the server's clock."""
 
     begin_s: float
     length_s: float
 
-    def steps(self, interval_s: float = math.inf) -> Steps:
+    def steps(self, interval_s: float = math.inf) -> RangeSteps:
         """Return few steps that show each scrape of this interval, if the API allows that many."""
         whole_s = BEFORE_S + self.length_s + AFTER_S
         wanted_s = math.floor(min(math.ceil(whole_s / USUAL_STEPS), interval_s / RESOLUTION_STEPS))
         return self.steps_of(wanted_s)
 
-    def steps_of(self, wanted_s: int) -> Steps:
+    def steps_of(self, wanted_s: int) -> RangeSteps:
         """They are multiples of whole seconds, because a caching frontend would align them otherwise."""
         first_s, last_s = self.begin_s - BEFORE_S, self.begin_s + self.length_s + AFTER_S
         step_s = max(wanted_s, math.ceil((last_s - first_s) / MAX_STEPS))
-        return Steps(math.floor(first_s / step_s) * step_s, math.ceil(last_s / step_s) * step_s, step_s)
+        return RangeSteps(math.floor(first_s / step_s) * step_s, math.ceil(last_s / step_s) * step_s, step_s)
 
-    def last(self, length_s: float) -> Period:
+    def last(self, length_s: float) -> QueryPeriod:
         length_s = min(length_s, self.length_s)
-        return Period(self.begin_s + self.length_s - length_s, length_s)
+        return QueryPeriod(self.begin_s + self.length_s - length_s, length_s)
 
     def since_begin(self, at_s: float) -> float:
         return round(at_s - self.begin_s, 3)

@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import Final, NamedTuple
 
-from swarmproof.supervisor.prometheus.api import CORRECT, Api, QueryError, RawSeries, Steps
-from swarmproof.supervisor.prometheus.period import USUAL_STEPS, Period
-from swarmproof.supervisor.prometheus.scrapes import COUNTED_S, OF_TARGET, Source, Target, sources_of, target_of
+from swarmproof.supervisor.prometheus.api import CORRECT, PrometheusApi, QueryError, RangeSteps, RawSeries
+from swarmproof.supervisor.prometheus.period import USUAL_STEPS, QueryPeriod
+from swarmproof.supervisor.prometheus.scrapes import COUNTED_S, OF_TARGET, ScrapeSource, Target, sources_of, target_of
 
 #: Each metric that a selector matches costs a few requests.
 MAX_METRICS: Final = 50
@@ -33,7 +33,7 @@ def shortest_interval_s(metrics: Iterable[Scraped]) -> float:
 class ScrapeQueries:
     """Asks about one period, and collects the server's `warnings`. Errors of all methods: QueryError."""
 
-    def __init__(self, api: Api, period: Period) -> None:
+    def __init__(self, api: PrometheusApi, period: QueryPeriod) -> None:
         self._api, self._period = api, period
         self._coarse = period.steps_of(COUNTED_S // 2)
         self.warnings: list[str] = []
@@ -42,7 +42,9 @@ class ScrapeQueries:
         """Return the metrics that these selectors match."""
         return [Scraped(one, self._counts(one)) for selector in selectors for one in self._by_name(selector)]
 
-    def sources(self, metrics: Iterable[Scraped], steps: Steps, answer: Sequence[RawSeries] = ()) -> list[Source]:
+    def sources(
+        self, metrics: Iterable[Scraped], steps: RangeSteps, answer: Sequence[RawSeries] = ()
+    ) -> list[ScrapeSource]:
         """Return their sources, divided by the labels of the answer where that is cheap."""
         labels = {key for series in answer for key in series.labels if _PLAIN_LABEL.fullmatch(key)}
         found = []
@@ -81,7 +83,7 @@ class ScrapeQueries:
         most = max((max(series.values.values()) for series in self._ask(query, self._coarse)), default=0)
         return of_all if most <= len(metric.counts) + _MAX_FURTHER_SERIES else of_target
 
-    def _ask(self, query: str, steps: Steps) -> list[RawSeries]:
+    def _ask(self, query: str, steps: RangeSteps) -> list[RawSeries]:
         """Ask in parts, which bounds the server's work for one request. Return the series that have numbers."""
         found: dict[frozenset[tuple[str, str]], dict[float, float]] = {}
         part_s = USUAL_STEPS * steps.step
@@ -89,7 +91,7 @@ class ScrapeQueries:
         for end in reversed(range(steps.end, steps.start - 1, -part_s)):
             try:
                 matrix = self._api.query_range(
-                    query, Steps(max(end - part_s + steps.step, steps.start), end, steps.step)
+                    query, RangeSteps(max(end - part_s + steps.step, steps.start), end, steps.step)
                 )
             except QueryError as error:
                 text, step = error.problem.sentence, error.problem.next_step

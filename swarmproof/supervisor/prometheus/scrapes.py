@@ -47,7 +47,7 @@ class _Rhythm(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Source:
+class ScrapeSource:
     labels: Mapping[str, str]
     #: By step, the time of the newest sample. A step is missing if the server knows that the series has ended.
     newest: Mapping[float, float]
@@ -70,7 +70,7 @@ def target_of(labels: Mapping[str, str]) -> Target:
 
 def sources_of(
     timestamps: Sequence[RawSeries], counts: Mapping[Target, float], length_s: float, step_s: float
-) -> list[Source]:
+) -> list[ScrapeSource]:
     """Return the sources of one metric that existed during the load. `counts` are those of samples in `COUNTED_S`."""
     by_target: dict[Target, list[RawSeries]] = {}
     for one in timestamps:
@@ -89,7 +89,7 @@ def sources_of(
             gaps = tuple(_gaps(name, scrapes, rhythm, length_s, step_s))
             has_ended = max(values) < min(length_s, last_step - rhythm.interval_s)
             is_awaited = not has_ended and scrapes[-1] + rhythm.interval_s < length_s
-            sources.append(Source(labels, values, rhythm, gaps, is_awaited))
+            sources.append(ScrapeSource(labels, values, rhythm, gaps, is_awaited))
     return sources
 
 
@@ -147,7 +147,7 @@ def _gaps(target: str, scrapes: Sequence[float], rhythm: _Rhythm, length_s: floa
             yield gap
 
 
-def scraped_series(answer: Sequence[RawSeries], sources: Sequence[Source], length_s: float) -> list[Series]:
+def scraped_series(answer: Sequence[RawSeries], sources: Sequence[ScrapeSource], length_s: float) -> list[Series]:
     """Return the series of an answer, each with only the values that a new scrape gave."""
     first_seen = cache(lambda numbers: _first_seen(sources[number] for number in numbers))
     found, attributed = [], set[int]()
@@ -162,7 +162,7 @@ def scraped_series(answer: Sequence[RawSeries], sources: Sequence[Source], lengt
     return [replace(series, gaps=tuple(dict.fromkeys([*series.gaps, *others]))) for series in found]
 
 
-def _first_seen(own: Iterable[Source]) -> dict[float, float]:
+def _first_seen(own: Iterable[ScrapeSource]) -> dict[float, float]:
     """Return the steps at which any of these has a new sample, each with the time of the newest."""
     first_seen: dict[float, float] = {}
     for source in own:
@@ -173,12 +173,12 @@ def _first_seen(own: Iterable[Source]) -> dict[float, float]:
     return first_seen
 
 
-def _series(labels: Mapping[str, str], points: Mapping[float, float], own: Sequence[Source]) -> Series:
+def _series(labels: Mapping[str, str], points: Mapping[float, float], own: Sequence[ScrapeSource]) -> Series:
     gaps = tuple(gap for source in own for gap in source.gaps)
     return Series(labels, tuple(sorted(points.items())), max(source.rhythm.interval_s for source in own), gaps)
 
 
-def late_start(sources: Sequence[Source], step_s: float) -> tuple[Gap, ...]:
+def late_start(sources: Sequence[ScrapeSource], step_s: float) -> tuple[Gap, ...]:
     """Return the gap before the first scrape of any source. One that begins later than others may be a new instance."""
     first = min(sources, key=lambda source: source.first_s)
     missed = first.rhythm.missed_in(first.first_s, step_s, is_closed=False)

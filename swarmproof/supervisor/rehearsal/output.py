@@ -14,7 +14,7 @@ from swarmproof.records.examples.steps import Began, DebuggerOutput, Entry, Fini
 from swarmproof.records.step_progress import StallTimer
 from swarmproof.report.text.printer import Printer
 from swarmproof.report.text.steps import step_lines
-from swarmproof.supervisor.rehearsal.tally import Tally
+from swarmproof.supervisor.rehearsal.tally import StepTally
 
 #: Of the script's output in one step, which may be an endless loop.
 _MAX_SCRIPT_LINES: Final = 100
@@ -29,7 +29,7 @@ class StepOutput(ScriptOutput):
         commands.touch(0o600)
         self._commands = commands
         self._offset = self._script_lines = 0
-        self.tally = Tally()
+        self.tally = StepTally()
         self._heading = ""
         #: The failed steps that were shown.
         self.failed: list[Step] = []

@@ -16,7 +16,7 @@ _MAX_FAILURES: Final = 3
 _NUMBERED: Final = re.compile(r"\b\w*\d\w*")
 
 
-class Tally:
+class StepTally:
     def __init__(self) -> None:
         #: By owner and name, how often a step was tried, and how often it failed.
         self.tried, self.failed = Counter[tuple[str, str]](), Counter[tuple[str, str]]()

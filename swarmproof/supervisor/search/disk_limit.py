@@ -8,7 +8,7 @@ from pathlib import Path
 
 from swarmproof.records.run_directory import COUNTEREXAMPLE_JSON, VERDICT_JSON, RunDirectory
 from swarmproof.records.storage.replacing import EARLIER, set_aside
-from swarmproof.supervisor.search.trial import Trial, worst_of
+from swarmproof.supervisor.search.trial import SeriesTrial, worst_of
 
 _BLOCK_BYTES = 512
 
@@ -20,7 +20,7 @@ class DiskLimit:
         self.removed_data = False
         self._sizes: dict[Path, int] = {}
 
-    def apply(self, trials: Sequence[Trial]) -> None:
+    def apply(self, trials: Sequence[SeriesTrial]) -> None:
         """The nodes' data goes first, then whole runs: valid ones, older ones. The worst run always stays.
 
         The verdict of a removed run is kept in `earlier/` beside it.
@@ -42,7 +42,7 @@ class DiskLimit:
             self.removed_runs += path == run and not run.exists()
             self.removed_data = True
 
-    def _removable(self, trials: Sequence[Trial]) -> Iterator[tuple[Path, Path]]:
+    def _removable(self, trials: Sequence[SeriesTrial]) -> Iterator[tuple[Path, Path]]:
         runs = [trial.directory for trial in sorted(trials, key=lambda one: one.severity) if trial.directory.is_dir()]
         originals = {run: RunDirectory(run).originals for run in runs}
         for run in runs:

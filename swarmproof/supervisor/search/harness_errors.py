@@ -7,7 +7,7 @@ from typing import Final
 from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
-from swarmproof.supervisor.search.trial import Trial
+from swarmproof.supervisor.search.trial import SeriesTrial
 
 #: The C library's messages. A service that fails on a full disk gives no errno, only this in its quoted log.
 _NO_SPACE: Final = (os.strerror(errno.ENOSPC), os.strerror(errno.EDQUOT))
@@ -16,13 +16,13 @@ _NO_SPACE: Final = (os.strerror(errno.ENOSPC), os.strerror(errno.EDQUOT))
 class HarnessError(Exception):
     """Ends a series: further runs would probably fail in the same way. `trial` is the run that failed."""
 
-    def __init__(self, trial: Trial, problem: str = "") -> None:
+    def __init__(self, trial: SeriesTrial, problem: str = "") -> None:
         problem = problem or f"had a harness error, and does not count: {trial.reason}"
         super().__init__(f"run {trial.number:03} {problem}")
         self.trial = trial
 
 
-def is_sample(trial: Trial, *, may_not_start: bool) -> bool:
+def is_sample(trial: SeriesTrial, *, may_not_start: bool) -> bool:
     """Whether the run counts. One that was cut short by the crash of a service does, although it exits with 3.
 
     `may_not_start`: it has a setup of its own, such as a simulated disk, and failing to start with that is a result.

@@ -10,23 +10,23 @@ from swarmproof.report.numbers import some
 from swarmproof.report.result import headline_of
 from swarmproof.supervisor.plan.errors import PlanError
 from swarmproof.supervisor.search.intervals import confidence_interval, share_text
-from swarmproof.supervisor.search.series import Series, Settings
+from swarmproof.supervisor.search.series import RunSeries, SeriesSettings
 from swarmproof.supervisor.search.summary import (
     COST_COLUMNS,
-    Published,
-    Row,
-    Summary,
+    PublishedTexts,
+    SeriesSummary,
+    TrialRow,
     cost_cells,
     published_reasons,
     reasons_of,
 )
-from swarmproof.supervisor.search.trial import SEVERITY, Trial, worst_code
+from swarmproof.supervisor.search.trial import SEVERITY, SeriesTrial, worst_code
 from swarmproof.supervisor.search.variants import BasePlan
 
 
-def repeat(base: BasePlan, source: str, options: Mapping[str, Any], runs: int, settings: Settings) -> int:
+def repeat(base: BasePlan, source: str, options: Mapping[str, Any], runs: int, settings: SeriesSettings) -> int:
     """`source` and `options` are the arguments of `swarmproof run`. Returns the exit code."""
-    series = Series("repeat", base, settings)
+    series = RunSeries("repeat", base, settings)
     load_s = base.plan.load.run_time
     series.remaining_s = lambda: (
         (runs - len(series.trials)) * series.cost_s(load_s or 0) if load_s or series.trials else math.inf
@@ -44,7 +44,7 @@ def repeat(base: BasePlan, source: str, options: Mapping[str, Any], runs: int, s
     return series.conduct(search, lambda: summary_of(title, series.trials, runs), base.plan.faults())
 
 
-def summary_of(title: str, trials: Sequence[Trial], wanted: int) -> Summary:
+def summary_of(title: str, trials: Sequence[SeriesTrial], wanted: int) -> SeriesSummary:
     samples = [trial for trial in trials if trial.counts]
     total = len(samples)
     counts = {code: sum(trial.exit_code == code for trial in samples) for code in SEVERITY}
@@ -66,15 +66,15 @@ def summary_of(title: str, trials: Sequence[Trial], wanted: int) -> Summary:
         lead += f"; {wanted - len(trials)} of {wanted} were not run"
     shown = [one for one in SEVERITY if total and (counts[one] or one in (EXIT_VALID, EXIT_INVALID))]
     facts = [(names[one].split()[0].lower(), share_text(counts[one], total)) for one in shown]
-    return Summary(
+    return SeriesSummary(
         f"Repeat: {title}",
         names[code],
         lead,
         code,
-        Published(lead, [*facts], [published_reasons(trials)]),
+        PublishedTexts(lead, [*facts], [published_reasons(trials)]),
         facts=facts,
         columns=("seed", "verdict", *COST_COLUMNS),
-        rows=[Row([str(trial.seed), trial.headline, *cost_cells(trial)], trial, trial.colour) for trial in trials],
+        rows=[TrialRow([str(trial.seed), trial.headline, *cost_cells(trial)], trial, trial.colour) for trial in trials],
         lists=[reasons_of(samples)],
         data={
             "requested": wanted,

@@ -53,8 +53,8 @@ from swarmproof.supervisor.search.disk_limit import DiskLimit
 from swarmproof.supervisor.search.harness_errors import HarnessError, is_sample
 from swarmproof.supervisor.search.locustfile import remember_secret_options
 from swarmproof.supervisor.search.shared import shared_by_runs
-from swarmproof.supervisor.search.summary import Summary, not_checked_in, print_summary, write_summary
-from swarmproof.supervisor.search.trial import Trial, worst_of
+from swarmproof.supervisor.search.summary import SeriesSummary, not_checked_in, print_summary, write_summary
+from swarmproof.supervisor.search.trial import SeriesTrial, worst_of
 from swarmproof.supervisor.search.variants import BasePlan, Values
 from swarmproof.targets.runtime.ending import Terminated, undisturbed
 from swarmproof.targets.runtime.errors import TargetError
@@ -79,7 +79,7 @@ class OutOfTime(Exception):
 
 
 @dataclass(frozen=True)
-class Settings:
+class SeriesSettings:
     """The options that all series have."""
 
     out: Path
@@ -90,10 +90,10 @@ class Settings:
     quiet: bool = False
 
 
-class Series:
-    def __init__(self, command: str, base: BasePlan, settings: Settings) -> None:
+class RunSeries:
+    def __init__(self, command: str, base: BasePlan, settings: SeriesSettings) -> None:
         self.base, self.settings = base, settings
-        self.trials: list[Trial] = []
+        self.trials: list[SeriesTrial] = []
         #: "finished", "budget", or a key of _UNFINISHED.
         self.ending = "running"
         #: The command's estimate of the time that it still needs.
@@ -107,7 +107,7 @@ class Series:
         self._variables: dict[str, str] = {}
         self._warnings: set[str] = set()
         self._overheads_s: list[float] = []
-        self._summarize: Callable[[], Summary] | None = None
+        self._summarize: Callable[[], SeriesSummary] | None = None
         self._root = settings.out.absolute()
         self.folder = new_folder(self._root, f"{command}-{base.name}")
 
@@ -124,7 +124,7 @@ class Series:
         return load_s + statistics.median(self._overheads_s[-5:] or [FIRST_OVERHEAD_S])
 
     def conduct(
-        self, search: Callable[[], None], summarize: Callable[[], Summary], faults: Sequence[FaultSpec] = ()
+        self, search: Callable[[], None], summarize: Callable[[], SeriesSummary], faults: Sequence[FaultSpec] = ()
     ) -> int:
         """Run `search` until it returns or is stopped, and report what it has found by then. Returns the exit code.
 
@@ -175,7 +175,7 @@ class Series:
         *,
         may_not_start: bool = False,
         faults: Sequence[FaultSpec] = (),
-    ) -> Trial:
+    ) -> SeriesTrial:
         """Run a variant, and keep it in its directory. Errors: OutOfTime, HarnessError, PlanError.
 
         `may_not_start`: the series goes on if this variant cannot be started. `faults`: its own, for the budget.
@@ -187,7 +187,7 @@ class Series:
         request = {"plan": values, "options": {}, "shown_as": str(trial.directory / PLAN_TOML)}
         return self._execute(trial, load_s, request, may_not_start=may_not_start)
 
-    def run_as_given(self, source: str, options: Mapping[str, Any], seed: int) -> Trial:
+    def run_as_given(self, source: str, options: Mapping[str, Any], seed: int) -> SeriesTrial:
         """Run the plan as `swarmproof run` does. Errors: OutOfTime, HarnessError, PlanError."""
         load_s = self.base.plan.load.run_time or 0.0  # or else the measured overhead includes the load
         trial = self._new_trial(f"seed {seed}", seed, load_s)
@@ -198,11 +198,11 @@ class Series:
         if not self.settings.quiet:
             self._printer.err.print(Text(printable(redact(text))))
 
-    def say_verdict(self, trial: Trial) -> None:
+    def say_verdict(self, trial: SeriesTrial) -> None:
         reason = "" if trial.colour == "valid" else f": {textwrap.shorten(trial.reason, _REASON_CHARS)}"
         self.say(f"     {trial.headline}{reason}")
 
-    def _new_trial(self, label: str, seed: int, load_s: float) -> Trial:
+    def _new_trial(self, label: str, seed: int, load_s: float) -> SeriesTrial:
         if self.trials:
             self._save()  # so that not even SIGKILL loses the finished runs
         if self.cost_s(load_s) > self.left_s:
@@ -210,9 +210,11 @@ class Series:
         number = len(self.trials) + 1
         directory = RunDirectory(self.folder / f"{number:03}-{slug_of(redact(label))[:_NAME_CHARS]}")
         directory.prepare()
-        return Trial(number, label, seed, directory.path)
+        return SeriesTrial(number, label, seed, directory.path)
 
-    def _execute(self, trial: Trial, load_s: float, request: dict[str, Any], *, may_not_start: bool = False) -> Trial:
+    def _execute(
+        self, trial: SeriesTrial, load_s: float, request: dict[str, Any], *, may_not_start: bool = False
+    ) -> SeriesTrial:
         base, began = self.base, time.monotonic()
         launch = base.launch if self._command == "repeat" else {**base.launch, "has_default_limit": False}
         request |= {"directory": str(trial.directory), "file": base.file and str(base.file), "launch": launch}
@@ -259,7 +261,7 @@ class Series:
                 self._printer.warn(sentence)
 
     @contextlib.contextmanager
-    def _showing(self, trial: Trial) -> Iterator[None]:
+    def _showing(self, trial: SeriesTrial) -> Iterator[None]:
         """Announce the run; a terminal also counts down."""
         self._point_at(trial.directory)
         end = time.monotonic() + min(self.remaining_s(), self.left_s)
@@ -281,7 +283,7 @@ class Series:
         with contextlib.suppress(OSError):
             point_latest_at(self._root, run)
 
-    def _save(self, markdown: Path | None = None) -> Summary:
+    def _save(self, markdown: Path | None = None) -> SeriesSummary:
         assert self._summarize is not None
         self._disk.apply(self.trials)
         summary = self._summarize()
@@ -323,7 +325,7 @@ class Series:
         self._write_junit(summary)
         return summary
 
-    def _write_junit(self, summary: Summary) -> None:
+    def _write_junit(self, summary: SeriesSummary) -> None:
         """Each run has written its result to the file of `--junit-xml`; replace that with the result of the series."""
         if self._junit is None:
             return

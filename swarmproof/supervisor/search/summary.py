@@ -24,7 +24,7 @@ from swarmproof.report.templating import render
 from swarmproof.report.terminal import printable, printable_lines
 from swarmproof.report.text.lines import STYLE_OF_VERDICT
 from swarmproof.report.text.printer import Printer
-from swarmproof.supervisor.search.trial import Trial
+from swarmproof.supervisor.search.trial import SeriesTrial
 
 SUMMARY_HTML: Final = "summary.html"
 SUMMARY_MARKDOWN: Final = "summary.md"
@@ -35,16 +35,16 @@ _LABEL: Final = 10
 _FIGURE: Final = re.compile(r"\b\d[\d.,]*")
 
 
-class Row(NamedTuple):
+class TrialRow(NamedTuple):
     """The last column, which links to the trial, is added to the cells."""
 
     cells: Sequence[str]
-    trial: Trial
+    trial: SeriesTrial
     colour: str
 
 
 @dataclass
-class Published:
+class PublishedTexts:
     """What Markdown and JUnit have beside the table. No text may come from a run: see `swarmproof.report.published`."""
 
     lead: str
@@ -53,15 +53,15 @@ class Published:
 
 
 @dataclass
-class Summary:
+class SeriesSummary:
     title: str
     headline: str
     lead: str
     exit_code: int
-    published: Published
+    published: PublishedTexts
     facts: list[tuple[str, str]] = field(default_factory=list)
     columns: Sequence[str] = ()
-    rows: Sequence[Row] = ()
+    rows: Sequence[TrialRow] = ()
     #: Heading and items.
     lists: Sequence[tuple[str, Sequence[str]]] = ()
     data: dict[str, Any] = field(default_factory=dict)
@@ -70,7 +70,7 @@ class Summary:
     #: Whether the command is meant to run until its time budget ends.
     fills_budget: bool = False
     #: What `latest` points at, unless a run was invalid; by default the worst run.
-    main_run: Trial | None = None
+    main_run: SeriesTrial | None = None
     has_reservations: bool = False
 
     @property
@@ -83,7 +83,7 @@ class Summary:
         self.facts.append((label, text))
         self.published.facts.append((label, text))
 
-    def qualified_by(self, trials: Sequence[Trial], *, with_claims: bool = True) -> Summary:
+    def qualified_by(self, trials: Sequence[SeriesTrial], *, with_claims: bool = True) -> SeriesSummary:
         """Return it with what the runs that it rests on said after their own VALID."""
         noted = [trial for trial in trials if trial.reservations]
         clauses, published = [], []
@@ -115,7 +115,7 @@ def shown_path(path: Path) -> str:
     return system.quote(str(path.relative_to(Path.cwd()) if path.is_relative_to(Path.cwd()) else path))
 
 
-def cost_cells(trial: Trial) -> list[str]:
+def cost_cells(trial: SeriesTrial) -> list[str]:
     """Below COST_COLUMNS."""
     failed, unknown, lost, duplicated = (
         NOT_CHECKED if number is None else count(number)
@@ -138,7 +138,7 @@ def cost_cells(trial: Trial) -> list[str]:
     ]
 
 
-def reasons_of(trials: Sequence[Trial], notes: Mapping[int, str] | None = None) -> tuple[str, list[str]]:
+def reasons_of(trials: Sequence[SeriesTrial], notes: Mapping[int, str] | None = None) -> tuple[str, list[str]]:
     """The list of runs that did not pass. `notes`: by the run's number."""
     failed = sorted((trial for trial in trials if trial.exit_code != EXIT_VALID), key=lambda trial: -trial.severity)
     added = {number: f" ({note})" for number, note in (notes or {}).items()}
@@ -147,15 +147,15 @@ def reasons_of(trials: Sequence[Trial], notes: Mapping[int, str] | None = None) 
     ]
 
 
-def published_reasons(trials: Sequence[Trial]) -> tuple[str, list[str]]:
-    """The list of runs that did not pass or had observations, for `Published`."""
+def published_reasons(trials: Sequence[SeriesTrial]) -> tuple[str, list[str]]:
+    """The list of runs that did not pass or had observations, for `PublishedTexts`."""
     shown = sorted((trial for trial in trials if trial.colour != "valid"), key=lambda trial: -trial.severity)
     return "Runs with findings", [
         f"{one.number:03} {one.label}: {one.headline}\n{one.published_reason}" for one in shown
     ]
 
 
-def not_checked_in(trials: Sequence[Trial]) -> list[str]:
+def not_checked_in(trials: Sequence[SeriesTrial]) -> list[str]:
     """What the runs' verdicts do not cover. Phrases that differ only in their figures are listed once."""
     results = {trial.number: trial.result for trial in trials if trial.counts and trial.result is not None}
     similar: dict[str, dict[int, str]] = {}
@@ -168,7 +168,7 @@ def not_checked_in(trials: Sequence[Trial]) -> list[str]:
     ]
 
 
-def write_summary(summary: Summary, folder: Path, also_markdown: Path | None) -> Iterator[str]:
+def write_summary(summary: SeriesSummary, folder: Path, also_markdown: Path | None) -> Iterator[str]:
     """Yields a sentence for each file that cannot be written."""
     files = {
         folder / SUMMARY_JSON: as_json_text(summary),
@@ -185,11 +185,11 @@ def write_summary(summary: Summary, folder: Path, also_markdown: Path | None) ->
             yield cannot_write(path, error)
 
 
-def as_json_text(summary: Summary) -> str:
+def as_json_text(summary: SeriesSummary) -> str:
     return json.dumps(SUMMARY_FORMAT.stamp(redact_data(summary.data)), indent=2) + "\n"
 
 
-def print_summary(summary: Summary, folder: Path, printer: Printer, *, as_json: bool) -> None:
+def print_summary(summary: SeriesSummary, folder: Path, printer: Printer, *, as_json: bool) -> None:
     """The conclusion comes last, where a terminal still shows it."""
     if as_json:
         printer.write(as_json_text(summary))
@@ -199,7 +199,7 @@ def print_summary(summary: Summary, folder: Path, printer: Printer, *, as_json: 
         printer.out.print(printable_lines(redact(text)), style=style or None)
 
 
-def _console_lines(summary: Summary, folder: Path, width: int) -> Iterator[tuple[str, str]]:
+def _console_lines(summary: SeriesSummary, folder: Path, width: int) -> Iterator[tuple[str, str]]:
     def wrapped(label: str, text: str) -> str:
         wrapper = textwrap.TextWrapper(max(40, width - len(label)), break_long_words=False, break_on_hyphens=False)
         return label + f"\n{' ' * len(label)}".join(
@@ -223,7 +223,7 @@ def _console_lines(summary: Summary, folder: Path, width: int) -> Iterator[tuple
         yield "", wrapped(f"{label} ".ljust(_LABEL), text)
 
 
-def _run_name(row: Row) -> str:
+def _run_name(row: TrialRow) -> str:
     return f"{row.trial.number:03}" + ("" if row.trial.link else " (removed)")
 
 
@@ -239,11 +239,11 @@ def _bulleted(items: Sequence[str]) -> Iterator[str]:
         yield from (f"{'  ' if place else '- '}{line}" for place, line in enumerate(redact(item).splitlines()))
 
 
-def _markdown(summary: Summary, to_folder: str) -> str:
+def _markdown(summary: SeriesSummary, to_folder: str) -> str:
     def text(value: str) -> str:
         return markdown.plain(redact(value))
 
-    def link(row: Row) -> str:
+    def link(row: TrialRow) -> str:
         return f"[{_run_name(row)}]({quote(to_folder + row.trial.link)})" if row.trial.link else _run_name(row)
 
     head, published = [*summary.columns, "run"], summary.published

@@ -24,7 +24,7 @@ SEVERITY: Final = BY_SEVERITY
 
 
 @dataclass
-class Trial:
+class SeriesTrial:
     """`result` is None if the run ended without one; `error` then says why."""
 
     number: int
@@ -159,20 +159,20 @@ class Trial:
         }
 
 
-def worst_of(trials: Iterable[Trial]) -> Trial | None:
+def worst_of(trials: Iterable[SeriesTrial]) -> SeriesTrial | None:
     """Of the runs with the worst outcome, the one that damaged most writes: it is the most likely to repeat.
 
     Further ties go to a run with observations, then to the longest outage.
     """
 
-    def badness(trial: Trial) -> tuple[int, int, bool, float]:
+    def badness(trial: SeriesTrial) -> tuple[int, int, bool, float]:
         damaged = (trial.writes("lost") or 0) + (trial.writes("duplicated") or 0)
         return trial.severity, damaged, bool(trial.reservations), trial.outage_s or 0.0
 
     return max(trials, key=badness, default=None)
 
 
-def worst_code(trials: Iterable[Trial]) -> int:
+def worst_code(trials: Iterable[SeriesTrial]) -> int:
     """Unknown without any."""
     worst = worst_of(trials)
     return EXIT_UNKNOWN if worst is None else worst.exit_code

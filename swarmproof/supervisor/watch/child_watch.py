@@ -51,7 +51,7 @@ _ERROR_CODE: Final = re.compile(rb"\bexit(?:ed with '?(?:exit)?)? ?(?:code|statu
 
 
 @dataclass(slots=True)
-class Child:
+class WatchedChild:
     process: Descendant
     seen_ns: int
     #: The size of the log when it was last seen alive.
@@ -67,11 +67,11 @@ class Child:
 
 
 @dataclass(slots=True)
-class _Place:
+class _ChildSlot:
     """A child from before the load, or its successor: any other child that runs the same program."""
 
     program: str
-    holder: Child | None
+    holder: WatchedChild | None
     is_original: bool = True
     vacant_ns: int = 0
     #: How the last holder crashed, if that is known.
@@ -92,10 +92,10 @@ class ChildWatch:
         self.absences: list[Absence] = []
         self._node, self._load_start_ns, self._follows_fault = node, load_start_ns, follows_fault
         self._starts = node.starts
-        self._children: dict[tuple[int, int], Child] = {}
-        self._places: list[_Place] | None = None
+        self._children: dict[tuple[int, int], WatchedChild] = {}
+        self._places: list[_ChildSlot] | None = None
         #: Those that had ended at the last poll, with their places. Their parent has until the next one to log why.
-        self._ended: list[tuple[Child, _Place | None]] = []
+        self._ended: list[tuple[WatchedChild, _ChildSlot | None]] = []
         self._found: list[Observation] = []
         self._not_checked: dict[str, None] = {}
         self._polled_ns, self._is_running = 0, False
@@ -119,7 +119,7 @@ class ChildWatch:
                 child.wait_status = process.wait_status
         if self._places is None:
             early = [one for one in self._children.values() if one.process.born_ns < self._load_start_ns]
-            self._places = [_Place(one.process.program, one) for one in early if not one.is_routine]
+            self._places = [_ChildSlot(one.process.program, one) for one in early if not one.is_routine]
         for key in known.keys() - self._children.keys():
             self._end_stop(known[key])
             self._ended.append((known[key], self._vacate(known[key], now_ns)))
@@ -151,7 +151,7 @@ class ChildWatch:
         finished = dict.fromkeys(self._title(one.program) for one in self._vacancies() if one.has_finished)
         return [*self._not_checked, *(f"whether {one} was meant to finish during the load" for one in finished)]
 
-    def _vacancies(self) -> list[_Place]:
+    def _vacancies(self) -> list[_ChildSlot]:
         """None if the service was down at the last poll: that is a finding of its own."""
         return [one for one in self._places or () if one.holder is None and self._is_running]
 
@@ -165,8 +165,8 @@ class ChildWatch:
             for place in self._places or ():
                 place.holder, place.vacant_ns, place.crash, place.ended_alone = None, now_ns, "", False
 
-    def _update(self, child: Child | None, process: Descendant, now_ns: int, log_bytes: int) -> Child:
-        child = child or Child(process, now_ns, log_bytes, status=ExitStatus(process.pid))
+    def _update(self, child: WatchedChild | None, process: Descendant, now_ns: int, log_bytes: int) -> WatchedChild:
+        child = child or WatchedChild(process, now_ns, log_bytes, status=ExitStatus(process.pid))
         if not process.is_stopped or process.cpu_ticks != child.process.cpu_ticks:
             self._end_stop(child)
         if process.is_stopped and child.stopped_ns is None:
@@ -175,12 +175,12 @@ class ChildWatch:
         child.is_routine |= bool(_ROUTINE.match(process.command))
         return child
 
-    def _end_stop(self, child: Child) -> None:
+    def _end_stop(self, child: WatchedChild) -> None:
         if child.stopped_ns is not None and child.seen_ns - child.stopped_ns >= _STOPPED_NS:
             self._note(PAUSED_CHILD, child, "was stopped for a while", child.stopped_ns, child.seen_ns)
         child.stopped_ns = None
 
-    def _vacate(self, child: Child, now_ns: int) -> _Place | None:
+    def _vacate(self, child: WatchedChild, now_ns: int) -> _ChildSlot | None:
         place = next((one for one in self._places or () if one.holder is child), None)
         if place is not None:
             place.holder, place.vacant_ns, place.crash, place.has_finished = None, now_ns, "", False
@@ -223,7 +223,7 @@ class ChildWatch:
     def _omit(self, phrase: str) -> None:
         self._not_checked[phrase] = None
 
-    def _note(self, kind: str, child: Child, what: str, from_ns: int, to_ns: int) -> None:
+    def _note(self, kind: str, child: WatchedChild, what: str, from_ns: int, to_ns: int) -> None:
         if len(self._found) < _MAX_OBSERVATIONS:
             text = f"{self._title(child.process.program)} {what}"
             self._found.append(Observation(kind, self._node.name, text, from_ns, to_ns))
@@ -244,7 +244,7 @@ class ChildWatch:
         return []
 
 
-def crash_of(child: Child, lines: list[bytes]) -> str:
+def crash_of(child: WatchedChild, lines: list[bytes]) -> str:
     """Return how the child crashed, such as "exited with code 1"; "" if nothing shows that it did.
 
     The log counts only where the kernel has no status, which before Linux 6.15 is for a child that is reaped at once.

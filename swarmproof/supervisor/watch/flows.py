@@ -7,7 +7,7 @@ from typing import Final
 
 from swarmproof.records.run.observers import OBSERVER_HOST
 from swarmproof.records.run.traffic import UNIDENTIFIED, Burst, Flow
-from swarmproof.supervisor.watch.hops.connections import Connection
+from swarmproof.supervisor.watch.hops.connections import ObservedConnection
 from swarmproof.targets.runtime.sockets.socket_tables import InetSocket, as_client
 
 #: The caller of connections that are no load: probes, leader questions, fault commands and the link proxy.
@@ -37,8 +37,8 @@ class Flows:
         #: As in `Traffic`.
         self.setup_ns = 0
         self._flows: dict[tuple[str, str], Flow] = {}
-        self._open: dict[Ends, Connection] = {}
-        self._closed: dict[Ends, Connection] = {}
+        self._open: dict[Ends, ObservedConnection] = {}
+        self._closed: dict[Ends, ObservedConnection] = {}
         self._waiting: deque[tuple[int, InetSocket, str, int]] = deque()
 
     def take(self) -> list[Flow]:
@@ -48,7 +48,7 @@ class Flows:
 
     def read_client(
         self, one: InetSocket, caller: str, address: str, now_ns: int, weight: int = 0
-    ) -> Connection | None:
+    ) -> ObservedConnection | None:
         """A reading of the client's end. `caller` and `address` matter only for a new connection.
 
         A closed one has a `weight`: the number of connections that it represents. Returns None for an observer's.
@@ -58,12 +58,12 @@ class Flows:
         ends = one[1:5]
         known = self._open.get(ends) or self._closed.pop(ends, None)
         if known is None or known.cookie not in (None, one.cookie):
-            known = Connection(caller, address, one.cookie)
+            known = ObservedConnection(caller, address, one.cookie)
         known.cookie = one.cookie
         self._read(known, one, now_ns, weight)
         return known
 
-    def read_server(self, one: InetSocket, address: str, now_ns: int, weight: int = 0) -> Connection | None:
+    def read_server(self, one: InetSocket, address: str, now_ns: int, weight: int = 0) -> ObservedConnection | None:
         """A reading of the server's end: all there is of a remote client, or of one whose reset erased its counters."""
         if one.peer_host == _OBSERVER:
             return None
@@ -71,7 +71,7 @@ class Flows:
         ends = client[1:5]
         known = self._open.get(ends) or self._closed.pop(ends, None)
         if known is None or known.server_cookie not in (None, one.cookie):  # after a reset, ports are reused at once
-            known = Connection(UNIDENTIFIED, address, None)
+            known = ObservedConnection(UNIDENTIFIED, address, None)
         known.server_cookie = one.cookie
         self._read(known, client, now_ns, weight)
         return known
@@ -85,7 +85,7 @@ class Flows:
     def defer_closed_server(self, one: InetSocket, address: str, now_ns: int, weight: int) -> None:
         self._waiting.append((now_ns, one, address, weight))
 
-    def read_deferred(self, now_ns: int, *, everything: bool) -> list[tuple[Connection, InetSocket, int]]:
+    def read_deferred(self, now_ns: int, *, everything: bool) -> list[tuple[ObservedConnection, InetSocket, int]]:
         """Returns each connection with the client's view of it and its weight."""
         read = []
         while self._waiting and (everything or now_ns - self._waiting[0][0] > CLIENT_END_WITHIN_NS):
@@ -104,7 +104,7 @@ class Flows:
         if flow := self._flow(caller, address):
             self._add(flow.sent, Burst(now_ns, 1, 0))
 
-    def _keep(self, ends: Ends, connection: Connection, is_closed: bool) -> None:
+    def _keep(self, ends: Ends, connection: ObservedConnection, is_closed: bool) -> None:
         if not is_closed:
             self._open[ends] = connection
             return
@@ -113,7 +113,7 @@ class Flows:
         if len(self._closed) > 2 * MAX_CLOSED:
             self._closed = dict(list(self._closed.items())[-MAX_CLOSED:])
 
-    def _read(self, known: Connection, client: InetSocket, now_ns: int, weight: int) -> None:
+    def _read(self, known: ObservedConnection, client: InetSocket, now_ns: int, weight: int) -> None:
         self._keep(client[1:5], known, is_closed=weight > 0)
         if client.segments_out <= known.sent and client.segments_in <= known.received:
             return

@@ -33,7 +33,7 @@ MAX_FAULTS_WITH_LOGS: Final = 500
 STOP_WITHIN_S: Final = 10.0
 
 
-class _Service:
+class _SampledNode:
     def __init__(self, node: Node) -> None:
         self.node = node
         self.log = LogIndex(node.log_path)
@@ -84,7 +84,7 @@ class Sampler:
         self._current_nodes = current_nodes
         self._has_load = has_load
         self._say = say
-        self._services: dict[str, _Service] = {}
+        self._services: dict[str, _SampledNode] = {}
         self._thread: threading.Thread | None = None
         self._stopping = threading.Event()
         self._changed_faults: deque[FaultRecord] = deque(maxlen=MAX_FAULTS_WITH_LOGS)
@@ -92,7 +92,7 @@ class Sampler:
 
     def start(self, run: RunDirectory, nodes: Sequence[Node]) -> None:
         self.stop()
-        self._services = {node.name: self._services.get(node.name) or _Service(node) for node in nodes}
+        self._services = {node.name: self._services.get(node.name) or _SampledNode(node) for node in nodes}
         self._changed_faults.clear()
         self._stopping = threading.Event()
         if nodes:
@@ -112,7 +112,7 @@ class Sampler:
 
     def _sample(self, from_ns: int) -> Sample:
         self._services |= {
-            node.name: _Service(node) for node in self._current_nodes() if node.name not in self._services
+            node.name: _SampledNode(node) for node in self._current_nodes() if node.name not in self._services
         }
         return Sample(from_ns, time.monotonic_ns(), {name: one.read() for name, one in self._services.items()})
 

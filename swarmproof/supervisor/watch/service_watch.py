@@ -62,7 +62,7 @@ class _Exit:
 
 
 @dataclass(slots=True)
-class _Service:
+class _WatchedMember:
     """What is known about one member."""
 
     member: Member
@@ -154,7 +154,7 @@ class ServiceWatch:
     def __init__(self, targets: Sequence[Target], tolerate: Sequence[str]) -> None:
         self._targets, self._tolerate = targets, tolerate
         self._tolerances = set(map(parse_tolerance, tolerate))
-        self._services: dict[Node, _Service] = {}
+        self._services: dict[Node, _WatchedMember] = {}
         self._failures: list[Observation] = []
         self._has_ended = threading.Event()
         self._thread: threading.Thread | None = None
@@ -335,11 +335,11 @@ class ServiceWatch:
     def _start_s(self, member: Member) -> float:
         return max(start_time_s(target) for target in self._targets if member in target.members)
 
-    def _all(self) -> list[_Service]:
+    def _all(self) -> list[_WatchedMember]:
         return [self._service(member) for target in self._targets for member in target.members]
 
-    def _service(self, member: Member) -> _Service:
-        return self._services.setdefault(member.process, _Service(member, self._allows("restarts", member)))
+    def _service(self, member: Member) -> _WatchedMember:
+        return self._services.setdefault(member.process, _WatchedMember(member, self._allows("restarts", member)))
 
     def _follow(self) -> None:
         services = self._all()
@@ -357,7 +357,7 @@ class ServiceWatch:
             text = f"the health of {target.name} is not known: {error}"
             self._of_targets.append(Observation(FAILED_HARNESS, target.name, text))
 
-    def _check(self, service: _Service, absent: set[str], healed_ns: int, deadline: float) -> None:
+    def _check(self, service: _WatchedMember, absent: set[str], healed_ns: int, deadline: float) -> None:
         name, began, end_ns = service.member.name, time.monotonic(), self._load_end_ns
         try:
             problem = first = self._problem(service, healed_ns)
@@ -379,7 +379,7 @@ class ServiceWatch:
             service.failing_ns, service.is_unhealthy = (since_ns, end_ns), True
         service.end_failures()
 
-    def _problem(self, service: _Service, healed_ns: int) -> str:
+    def _problem(self, service: _WatchedMember, healed_ns: int) -> str:
         """Return why the service is not healthy now; "" if it is, or if its exit has been accounted for."""
         member = service.member
         if service.is_in_crash_loop():

@@ -27,7 +27,7 @@ from swarmproof.records.run.traffic import (
 )
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.supervisor.watch.flows import SUPERVISOR, Flows
-from swarmproof.supervisor.watch.hops.connections import Connection
+from swarmproof.supervisor.watch.hops.connections import ObservedConnection
 from swarmproof.supervisor.watch.hops.watch import HopWatch, why_failed
 from swarmproof.supervisor.watch.listeners import Listeners
 from swarmproof.supervisor.watch.owners import SocketOwners
@@ -270,7 +270,7 @@ class TrafficWatch:
 
     def _read_closed(self) -> None:
         ports, reports, own = self._listeners.ports, Counter[int](), None
-        read: list[tuple[Connection, InetSocket, int]] = []
+        read: list[tuple[ObservedConnection, InetSocket, int]] = []
         for namespace in self._namespaces:
             closed, has_dropped = namespace.tables.closed()
             now_ns = time.monotonic_ns()
@@ -383,7 +383,7 @@ class TrafficWatch:
 
     def _read_connections(
         self, namespace: _Namespace, tcp: Sequence[InetSocket], now_ns: int
-    ) -> Iterator[tuple[Connection, InetSocket]]:
+    ) -> Iterator[tuple[ObservedConnection, InetSocket]]:
         """Yields those that concern the run, with the client's view: its own, and anybody's to a member."""
         ports, own = self._listeners.ports, set(_own_cookies().copy())
         listening = {one.port for one in tcp if one.state == LISTEN}

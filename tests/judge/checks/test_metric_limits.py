@@ -25,7 +25,7 @@ from swarmproof.report.markdown import comparison_markdown
 from swarmproof.report.topics.metrics import metric_lines
 from swarmproof.supervisor.plan.errors import PlanError
 from swarmproof.supervisor.search.capacity.goal import Goal, combine_limits
-from swarmproof.supervisor.search.capacity.window import Window
+from swarmproof.supervisor.search.capacity.window import MeasuredWindow
 from tests.judge.checks.cases.metrics import SECONDS, S, add, contents, limit, run
 
 
@@ -233,7 +233,7 @@ def test_capacity_takes_limits_on_numbers() -> None:
     goal = Goal(combine_limits([], ["mean{x} > 20", "max{metric:x} < 100"])[0])
     assert goal.latency_limit is None
     broken = [
-        [one.limit for one in Window(add(run(), "x", [value]), 1000, 1020, 1020).breaches(goal, None)]
+        [one.limit for one in MeasuredWindow(add(run(), "x", [value]), 1000, 1020, 1020).breaches(goal, None)]
         for value in (30, 10, 200)
     ]
     assert broken == [[], ["mean{x} > 20"], ["max{metric:x} < 100"]]

@@ -13,7 +13,7 @@ from swarmproof.report.comparison.waiting_runs import open_waits_text
 from swarmproof.report.contents import Contents
 from swarmproof.supervisor.search.capacity.doubts import StepLimits
 from swarmproof.supervisor.search.capacity.goal import Goal
-from swarmproof.supervisor.search.capacity.window import Window
+from swarmproof.supervisor.search.capacity.window import MeasuredWindow
 from tests.judge.limits.load import LENGTH_S, START_S, Load, facts_with, judged, ns
 from tests.judge.limits.waits import with_waits
 
@@ -104,7 +104,7 @@ def test_a_run_may_have_as_many_indeterminate_requests_as_its_base(tmp_path, bef
 @pytest.mark.parametrize(("bound", "hung", "fails"), [(None, 5, True), (None, 2, False), ("< 5%", 5, False)])
 def test_they_fail_a_step_of_a_capacity_search(tmp_path, bound, hung, fails):
     store, goal = with_waits("GET /cart", range(hung)), Goal((parse("fail_ratio", bound),) if bound else ())
-    window = Window(store, START_S, START_S + LENGTH_S - 1, START_S + LENGTH_S + 1)
+    window = MeasuredWindow(store, START_S, START_S + LENGTH_S - 1, START_S + LENGTH_S + 1)
     assert any(StepLimits(goal, window, Contents(RunDirectory(tmp_path), latency=store)).unproven()) == fails
 
 
@@ -122,6 +122,6 @@ def test_they_fail_a_step_of_a_capacity_search(tmp_path, bound, hung, fails):
 def test_a_step_keeps_the_default_limit_for_the_other_names(tmp_path, left, tolerated, hung, fails):
     store = with_waits("GET /cart", range(hung))
     goal = Goal((parse(left, "< 5%"),) if left else (), tolerated=tolerated)
-    window = Window(store, START_S, START_S + LENGTH_S - 1, START_S + LENGTH_S + 1)
+    window = MeasuredWindow(store, START_S, START_S + LENGTH_S - 1, START_S + LENGTH_S + 1)
     breaches = StepLimits(goal, window, Contents(RunDirectory(tmp_path), latency=store)).unproven()
     assert [breach.limit for breach in breaches] == ["fail_ratio < 1%"] * fails

@@ -8,7 +8,7 @@ from swarmproof.records.clock import read_clock
 from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyStore
 from swarmproof.supervisor.search.capacity.goal import Goal
 from swarmproof.supervisor.search.capacity.sample_size import sample_size
-from swarmproof.supervisor.search.capacity.window import Window
+from swarmproof.supervisor.search.capacity.window import MeasuredWindow
 from tests.judge.limits.load import START_S, Load, facts_with, judged, ns
 
 
@@ -77,7 +77,7 @@ def test_a_request_of_test_start_can_abort(limit, aborts):
 
 @pytest.mark.parametrize(("name", "passes"), [("seed", True), ("audit", False)])
 def test_a_step_of_a_search_needs_no_more_of_them(name, passes):
-    window = Window(with_listeners().store(), START_S + 1, START_S + 20, START_S + 21)
+    window = MeasuredWindow(with_listeners().store(), START_S + 1, START_S + 20, START_S + 21)
     goal = Goal((parse(f"fail_ratio{{{name}}}", "< 1%"),))
     breaches = list(window.breaches(goal, None))
     assert (not breaches, sample_size(window, goal, breaches)) == (passes, None)

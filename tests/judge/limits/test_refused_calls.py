@@ -12,7 +12,7 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.comparison import gate
 from swarmproof.report.contents import Contents
 from swarmproof.supervisor.search.capacity.goal import Goal
-from swarmproof.supervisor.search.capacity.window import Window
+from swarmproof.supervisor.search.capacity.window import MeasuredWindow
 from tests.judge.limits.load import START_S, Load, facts_with, judged, ns
 
 
@@ -51,7 +51,7 @@ def test_calls_refused_while_the_users_stop_count():
 def test_they_abort_a_run_and_fail_a_step_of_a_search(name, count):
     store = Load().refused(name, 8, count).store()
     missed = AbortWatch(facts_with("fail_ratio over 5s < 5% abort")).missed(store, ns(10), ns(0), has_workers=False)
-    window = Window(store, START_S, START_S + 20, START_S + 21)
+    window = MeasuredWindow(store, START_S, START_S + 20, START_S + 21)
     breaches = list(window.breaches(Goal((parse("p50", "< 1s"),)), None))
     assert bool(missed) == bool(breaches) == bool(count)
     assert window.fail_ratio() == count / (400 + count)

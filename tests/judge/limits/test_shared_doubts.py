@@ -11,7 +11,7 @@ from swarmproof.report.comparison import gate
 from swarmproof.report.contents import Contents
 from swarmproof.supervisor.search.capacity.doubts import StepLimits
 from swarmproof.supervisor.search.capacity.goal import Goal
-from swarmproof.supervisor.search.capacity.window import Window
+from swarmproof.supervisor.search.capacity.window import MeasuredWindow
 from tests.judge.limits.selectors.given_requests import delta_of, steady, task
 from tests.judge.limits.selectors.undelivered import FIRST_S, PERIOD, QUICK, cut, row_of, run_of
 
@@ -65,7 +65,7 @@ def contents_of(case, folder):
 def outcome_of_step(contents, limit):
     goal, window = (
         Goal((read_limit(*split_limit(limit)),)),
-        Window(contents.latency, FIRST_S, FIRST_S + 9, FIRST_S + 11),
+        MeasuredWindow(contents.latency, FIRST_S, FIRST_S + 9, FIRST_S + 11),
     )
     limits = StepLimits(goal, window, contents)
     breaches = list(window.breaches(goal, None)) or list(limits.unproven())

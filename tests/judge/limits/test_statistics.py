@@ -18,7 +18,7 @@ from swarmproof.report.comparison import gate
 from swarmproof.supervisor.plan.errors import PlanError
 from swarmproof.supervisor.search.capacity.goal import Goal, combine_limits
 from swarmproof.supervisor.search.capacity.sample_size import sample_size
-from swarmproof.supervisor.search.capacity.window import Window
+from swarmproof.supervisor.search.capacity.window import MeasuredWindow
 from tests.judge.checks.cases.metrics import add, contents, limit, run
 from tests.judge.limits.load import Load, judged
 from tests.judge.limits.redirects import Visits
@@ -189,7 +189,7 @@ def test_capacity_refuses_a_spread():
 
 def test_capacity_is_right_for_a_level():
     goal = Goal(combine_limits([], ["midrange < 1s"])[0])
-    window = Window(store_of(TIMES_MS), ZERO // S, ZERO // S + 10, ZERO // S + 10)
+    window = MeasuredWindow(store_of(TIMES_MS), ZERO // S, ZERO // S + 10, ZERO // S + 10)
     assert window.measure(goal.latency_limit) == seconds((TIMES_MS.min() + TIMES_MS.max()) / 2)
     assert sample_size(window, goal, []).present == TIMES_MS.size
 

@@ -5,8 +5,8 @@ from contextlib import ExitStack
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.records.hops import Hop, HopFigures
-from swarmproof.supervisor.watch.hops.connections import Connection
-from swarmproof.supervisor.watch.hops.counting import HopCounter, Route
+from swarmproof.supervisor.watch.hops.connections import ObservedConnection
+from swarmproof.supervisor.watch.hops.counting import HopCounter, HopRoute
 from swarmproof.targets.runtime.sockets.socket_tables import CLOSE_WAIT, ESTABLISHED, SYN_SENT, SocketTables
 
 HOP = Hop("load", "app")
@@ -36,12 +36,12 @@ class Service(ExitStack):
         server.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         return server
 
-    def read(self, route=Route(HOP)):  # noqa: B008 (it is immutable)
+    def read(self, route=HopRoute(HOP)):  # noqa: B008 (it is immutable)
         self.now_ns += NS_PER_S
         port, sockets = self.listener.getsockname()[1], {one[1:5]: one for one in self.tables.tcp()}
         for one in sockets.values():
             if one.peer_port == port and one.state in (ESTABLISHED, SYN_SENT):
-                connection = self.connections.setdefault(one.cookie, Connection("", "", one.cookie))
+                connection = self.connections.setdefault(one.cookie, ObservedConnection("", "", one.cookie))
                 connection.sent, connection.received = one.segments_out, one.segments_in
                 server = sockets.get((one.peer_host, one.peer_port, one.host, one.port))
                 self.counter.add_open(route, connection, one, server, self.now_ns)

@@ -12,8 +12,8 @@ from hypothesis import strategies as st
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.records.hops import Hop, HopFigures
-from swarmproof.supervisor.watch.hops.connections import Connection, is_in_step
-from swarmproof.supervisor.watch.hops.counting import MAX_HOPS, HopCounter, Route
+from swarmproof.supervisor.watch.hops.connections import ObservedConnection, is_in_step
+from swarmproof.supervisor.watch.hops.counting import MAX_HOPS, HopCounter, HopRoute
 from swarmproof.targets.runtime.sockets.socket_tables import ESTABLISHED, InetSocket
 from tests.report.hops.services import HOP, TICK_S, Service, send
 from tests.support.certificates import make_certificates
@@ -91,7 +91,7 @@ def test_a_segment_that_is_sent_again_to_a_slow_reader_is_no_further_call(servic
 def test_an_abandoned_call_is_counted_where_it_entered(service, is_behind_link):
     with service.connect() as client:
         client.sendall(b"call")
-    route = Route(HOP, is_behind_link)
+    route = HopRoute(HOP, is_behind_link)
     figures = wait_until(lambda: (read := service.read(route)).unaccepted and read, "the close")
     assert (figures.unanswered, figures.gone, figures.unaccepted) == (not is_behind_link, not is_behind_link, 1)
 
@@ -143,10 +143,10 @@ def reading(**counters):
 
 
 def test_retransmissions_are_one_call_that_grows_older():
-    counter, connection = HopCounter(0), Connection("", "", 3)
+    counter, connection = HopCounter(0), ObservedConnection("", "", 3)
     for second in range(1, 5):
         client = reading(segments_out=10 + second, segments_in=10, last_sent_ms=100, last_received_ms=second * 1000)
-        counter.add_open(Route(HOP), connection, client._replace(unacknowledged_bytes=50), None, second * NS_PER_S)
+        counter.add_open(HopRoute(HOP), connection, client._replace(unacknowledged_bytes=50), None, second * NS_PER_S)
         figures = counter.end_reading(second * NS_PER_S).hops[HOP]
     assert (figures.unanswered, figures.oldest_s, figures.irregular) == (1, 3.1, 0)
 
@@ -154,7 +154,7 @@ def test_retransmissions_are_one_call_that_grows_older():
 def test_a_sampled_connection_represents_the_others():
     counter = HopCounter(0)
     client = reading(segments_out=1, segments_in=2, last_sent_ms=20, last_received_ms=10)
-    counter.add_closed(Route(HOP), Connection("", "", 3, sent=1, received=2), client, weight=64)
+    counter.add_closed(HopRoute(HOP), ObservedConnection("", "", 3, sent=1, received=2), client, weight=64)
     row = counter.end_reading(2 * NS_PER_S)
     figures = row.hops[HOP]
     assert (figures.calls_per_s, figures.replies_per_s, figures.opened_per_s, row.is_thinned) == (32, 32, 32, True)
@@ -172,14 +172,14 @@ def test_a_call_is_read_although_the_end_of_its_fastcgi_request_is_not(service):
 
 def test_the_hops_of_a_row_are_bounded():
     counter = HopCounter(0)
-    counter.add_unix({Route(Hop("app", str(number))): HopFigures(uncounted=1) for number in range(2 * MAX_HOPS)})
+    counter.add_unix({HopRoute(Hop("app", str(number))): HopFigures(uncounted=1) for number in range(2 * MAX_HOPS)})
     assert len(counter.end_reading(NS_PER_S).hops) == MAX_HOPS
 
 
 @seed(1)
 @given(st.lists(st.tuples(st.integers(0, 5), st.integers(0, 5), st.booleans()), max_size=20))
 def test_counts_never_fall_and_never_exceed_the_segments(steps):
-    connection = Connection("", "", 3)
+    connection = ObservedConnection("", "", 3)
     for sent, received, is_waiting in steps:
         connection.sent += sent
         connection.received += received

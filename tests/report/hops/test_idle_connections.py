@@ -8,7 +8,7 @@ import pytest
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.records.hops import Hop
-from swarmproof.supervisor.watch.hops.counting import Route
+from swarmproof.supervisor.watch.hops.counting import HopRoute
 from tests.report.hops.services import TICK_S, Service, send
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs sock_diag")
@@ -27,7 +27,7 @@ def service():
 
 
 def unanswered(service):
-    return service.read(Route(HOP)).unanswered
+    return service.read(HopRoute(HOP)).unanswered
 
 
 def pair(service, *probing):

@@ -12,8 +12,8 @@ from swarmproof.report.hops.figures import HopMeans
 from swarmproof.report.hops.instances import find_uneven
 from swarmproof.report.hops.waiting import WaitingQuestion, find_waiting
 from swarmproof.report.topics.hops import hop_map
-from swarmproof.supervisor.watch.hops.counting import MAX_PARTS, HopCounter, Route
-from swarmproof.supervisor.watch.hops.watch import Routes
+from swarmproof.supervisor.watch.hops.counting import MAX_PARTS, HopCounter, HopRoute
+from swarmproof.supervisor.watch.hops.watch import HopFinder
 from tests.report.hops.sketches import PERIOD, S, calls, hop, record_of
 from tests.report.hops.unix_hops import unix
 
@@ -162,7 +162,7 @@ def test_calls_of_an_unknown_instance_are_given_to_none():
 
 
 def test_instances_that_share_a_port_are_not_told_apart():
-    routes = Routes([], set())
+    routes = HopFinder([], set())
     routes.update([Listener(f"app{n}", "app", [f"127.0.0.1:{8000 + n}", "127.0.0.1:80"]) for n in (1, 2)])
     found = [routes.to(UNIDENTIFIED, f"127.0.0.1:{port}").instances.callee for port in (8001, 8002, 80)]
     assert found == ["app1", "app2", ""]
@@ -172,7 +172,7 @@ def test_the_parts_of_a_row_are_bounded_and_stored(tmp_path):
     counter, run = HopCounter(0), RunDirectory(tmp_path)
     for number in range(2 * MAX_PARTS):
         counter.add_unix(
-            {Route(Hop("nginx", "app"), instances=HopInstances("", str(number))): HopFigures(connections=1)}
+            {HopRoute(Hop("nginx", "app"), instances=HopInstances("", str(number))): HopFigures(connections=1)}
         )
     HopLog(run, ServiceLayout()).append(counter.end_reading(S))
     figures = read_hops(run).rows[0].hops[hop("nginx>app")]

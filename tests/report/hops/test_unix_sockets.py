@@ -8,23 +8,23 @@ from contextlib import ExitStack, closing
 import pytest
 
 from swarmproof.records.hops import Hop
-from swarmproof.supervisor.watch.hops.counting import Route
-from swarmproof.supervisor.watch.hops.programs import Program, Session
+from swarmproof.supervisor.watch.hops.counting import HopRoute
+from swarmproof.supervisor.watch.hops.programs import KnownProgram, PostgresSession
 from swarmproof.supervisor.watch.hops.unix import UnixConnections
 from swarmproof.targets.runtime.sockets.socket_tables import SocketTables
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="reads the socket tables of Linux")
 
 CALLER, SERVICE = ("front", 1), ("back", 2)
-ROUTE = Route(Hop("front", "back"))
+ROUTE = HopRoute(Hop("front", "back"))
 
 
 class Pair:
     def __init__(self, stack):
         self._stack, self._owners = stack, {}
-        self.programs = {1: Program(), 2: Program()}
+        self.programs = {1: KnownProgram(), 2: KnownProgram()}
         self._tables = stack.enter_context(closing(SocketTables()))
-        self._connections = UnixConnections(lambda *ends: Route(Hop(*ends)), lambda pid: self.programs[pid])
+        self._connections = UnixConnections(lambda *ends: HopRoute(Hop(*ends)), lambda pid: self.programs[pid])
         self._listener = self._own(socket.socket(socket.AF_UNIX), SERVICE)
         self._listener.bind("")
         self._listener.listen(16)
@@ -76,17 +76,17 @@ def test_unread_bytes_in_two_readings_are_not_one_long_wait(pair):
 def test_a_session_tells_whether_its_connection_has_a_call(pair):
     pair.call()
     pair.accept().recv(1)
-    pair.programs[2] = Program(session=Session("idle in transaction"))
+    pair.programs[2] = KnownProgram(session=PostgresSession("idle in transaction"))
     assert (pair.read().unanswered, pair.read().unix_connections) == (0, 0)
     for at_s, sleeps, oldest_s in [(1, 7, 0), (3, 7, 2), (4, 9, 0)]:
-        pair.programs[2] = Program(session=Session("active", True, sleeps))
+        pair.programs[2] = KnownProgram(session=PostgresSession("active", True, sleeps))
         seen = pair.read(at_s)
         assert (seen.unanswered, seen.oldest_s, pair.store.waiting_for_locks) == (1, oldest_s, 1)
 
 
 @pytest.mark.parametrize(("most_calls", "in_doubt"), [(0, 0), (1, 1), (None, 3)])
 def test_no_more_connections_are_in_doubt_than_the_service_can_work_on(pair, most_calls, in_doubt):
-    pair.programs[2] = Program(most_calls=most_calls)
+    pair.programs[2] = KnownProgram(most_calls=most_calls)
     for _ in range(3):
         pair.call()
         pair.accept().recv(1)
@@ -95,7 +95,7 @@ def test_no_more_connections_are_in_doubt_than_the_service_can_work_on(pair, mos
 
 
 def test_the_end_of_a_call_that_is_being_worked_on_is_no_queue(pair):
-    pair.programs[2] = Program(reads_late=True)
+    pair.programs[2] = KnownProgram(reads_late=True)
     pair.call()
     pair.accept()
     seen = pair.read()

@@ -17,8 +17,8 @@ from urllib.parse import urlsplit
 import pytest
 
 from swarmproof.supervisor.launcher.pods.agent import WINDOW_BYTES
-from swarmproof.supervisor.launcher.pods.gateway import Gateway
-from swarmproof.supervisor.launcher.pods.session import COMMAND, Session
+from swarmproof.supervisor.launcher.pods.gateway import PodGateway
+from swarmproof.supervisor.launcher.pods.session import COMMAND, AgentConnection
 from tests.supervisor.launcher import local_pods
 from tests.supervisor.search.orders import write_plan
 from tests.support.console import assert_exit
@@ -39,7 +39,7 @@ def start(tmp_path):
         keep(pod.main)
         stack.callback(pod.main.kill)
         keep(pod.agent)
-        session = keep(closing(Session("pod", pod)))
+        session = keep(closing(AgentConnection("pod", pod)))
         assert session.has_answered.wait(30)
         return pod, session
 
@@ -148,7 +148,7 @@ def test_the_gateway_carries_a_greeting_a_half_close_a_refusal_and_a_loss(start)
     pod, session = start()
     with ExitStack() as stack:
         keep = stack.enter_context
-        url = urlsplit(keep(closing(Gateway([session]))).url)
+        url = urlsplit(keep(closing(PodGateway([session]))).url)
         listener = keep(socket.create_server(("127.0.0.1", 0)))
         login = base64.b64encode(f"{url.username}:{url.password}".encode()).decode()
         head = f"CONNECT localhost:{listener.getsockname()[1]} HTTP/1.1\r\nProxy-Authorization: Basic {login}\r\n\r\n"

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from swarmproof.supervisor.plan.early_environment import early_environment
 from swarmproof.supervisor.plan.errors import PlanError
-from swarmproof.supervisor.plan.graph import Graph
+from swarmproof.supervisor.plan.graph import DependencyGraph
 from swarmproof.supervisor.plan.schema import Plan, parse_plan
 from swarmproof.systems.command.files import MAX_FILE_BYTES
 from swarmproof.targets.references import Fields, expand
@@ -92,7 +92,7 @@ def test_a_pipe_is_not_read(tmp_path: Path) -> None:
 def test_references_in_files_give_the_start_order(tmp_path: Path) -> None:
     (tmp_path / "a.conf").write_text("{port} {app2.port}")
     found = plan(PROXY + APP, tmp_path, 'host = "{proxy.url}"')
-    assert Graph(found.targets_to_start()).start_order() == {"proxy": ["app"], "app": []}
+    assert DependencyGraph(found.targets_to_start()).start_order() == {"proxy": ["app"], "app": []}
     with pytest.raises(PlanError, match="cycle"):
         plan(f'{PROXY}{APP}depends_on = ["proxy"]', tmp_path)
     with pytest.raises(PlanError, match="rendered copy"):

@@ -20,12 +20,12 @@ from swarmproof.supervisor.plan.overrides import Overrides
 from swarmproof.supervisor.plan.schema import parse_plan
 from swarmproof.supervisor.plan.toml import dump_toml
 from swarmproof.supervisor.resolved import ResolvedPlan
-from swarmproof.supervisor.search.capacity.goal import Wishes, read_goal
+from swarmproof.supervisor.search.capacity.goal import CapacityOptions, read_goal
 from swarmproof.supervisor.search.variants import BasePlan, dump
 
 HEAD = '[[target]]\nkind = "envelope"\n[load]\nlocustfile = "shop.py"\n'
 KILL = '[[fault]]\nkind = "kill"\ntarget = "envelope"\nat = "10s"\nrestart_after = "2s"\n'
-WISHES = Wishes(["p99 < 1s"], [], None, None, None, 100, "1s", "4s")
+WISHES = CapacityOptions(["p99 < 1s"], [], None, None, None, 100, "1s", "4s")
 
 
 @pytest.fixture

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from swarmproof.supervisor.plan.errors import PlanError
-from swarmproof.supervisor.plan.graph import Graph
+from swarmproof.supervisor.plan.graph import DependencyGraph
 from swarmproof.supervisor.plan.overrides import Overrides, override
 from swarmproof.supervisor.plan.schema import Plan, parse_plan
 from swarmproof.targets.references import expand, references_in
@@ -68,7 +68,7 @@ def test_a_host_option_is_checked_too() -> None:
     ],
 )
 def test_start_order(parts: list[str], order: list[list[str]]) -> None:
-    assert list(Graph(plan(*parts).targets_to_start()).start_order().values()) == order
+    assert list(DependencyGraph(plan(*parts).targets_to_start()).start_order().values()) == order
 
 
 def test_a_disk_fault_can_use_the_data_folder() -> None:

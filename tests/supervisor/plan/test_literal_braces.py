@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.supervisor.plan.errors import PlanError
-from swarmproof.supervisor.plan.graph import Graph
+from swarmproof.supervisor.plan.graph import DependencyGraph
 from swarmproof.supervisor.plan.routes import routes_of
 from swarmproof.supervisor.plan.schema import Plan, parse_plan
 from swarmproof.targets.command_lines import split_words
@@ -60,7 +60,7 @@ def test_a_programs_braces_are_passed_on(text: str, warns: bool) -> None:
     assert {warning.partition(":")[0] for warning in checked.warnings} == (
         {"p, line 9", "p, line 10"} if warns else set()
     )
-    assert not any(Graph(checked.target).dependencies.values())
+    assert not any(DependencyGraph(checked.target).dependencies.values())
     assert routes_of(checked.target) == {}
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from swarmproof.load.rehearsal.logins import Logins
 from swarmproof.records.examples.steps import Step
-from swarmproof.supervisor.rehearsal.tally import Tally
+from swarmproof.supervisor.rehearsal.tally import StepTally
 
 FORM = b"<form><INPUT name=p\ntype='password'>"
 
@@ -46,7 +46,7 @@ def test_a_redirect_passes_only_with_evidence_of_a_login(earlier, method, respon
 
 
 def test_a_hook_without_a_request_counts_only_if_it_fails():
-    tally = Tally()
+    tally = StepTally()
     assert tally.add(Step("Reader", "on_start"))
     assert (tally.counted, tally.untried) == (set(), [])
     tally.add(Step("Reader", "on_start", problems=["KeyError"], user_number=2))

@@ -11,10 +11,10 @@ from swarmproof.supervisor.api.result import Outage
 from swarmproof.supervisor.plan.overrides import Overrides
 from swarmproof.supervisor.plan.schema import load_plan, parse_plan
 from swarmproof.supervisor.search.explore import candidates
-from swarmproof.supervisor.search.explore.experiments import Experiment, Order, combinations_of, further_rounds
+from swarmproof.supervisor.search.explore.experiments import Experiment, PairTiming, combinations_of, further_rounds
 from swarmproof.supervisor.search.explore.recipes import ranked_recipes
 from swarmproof.supervisor.search.explore.timing import FaultTiming
-from swarmproof.supervisor.search.trial import Trial
+from swarmproof.supervisor.search.trial import SeriesTrial
 from swarmproof.supervisor.search.variants import BasePlan
 from tests.support.components import require_namespaces
 from tests.support.processes import ROOT
@@ -97,7 +97,7 @@ def raft_faults():
 
 
 def ran(**figures):
-    return Trial(1, "", 1, Path(), SimpleNamespace(outages=[Outage("kill", **figures)]))
+    return SeriesTrial(1, "", 1, Path(), SimpleNamespace(outages=[Outage("kill", **figures)]))
 
 
 def holds_tried(failover_s):
@@ -122,7 +122,7 @@ def test_combinations_overlap_only_if_they_are_meant_to():
     timing = FaultTiming(2)
     for experiment in combinations_of(list(raft_faults().values())):
         first, second = timing.faults(experiment)
-        assert (second.at_s < first.at_s + first.heal_after_s) == (experiment.order is Order.DURING)
+        assert (second.at_s < first.at_s + first.heal_after_s) == (experiment.order is PairTiming.DURING)
         assert 2 < first.at_s < second.at_s
 
 

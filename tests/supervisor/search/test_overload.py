@@ -5,11 +5,11 @@ import pytest
 from swarmproof.judge.limit_language.limits import read_limit
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
 from swarmproof.supervisor.search.capacity.goal import Goal
-from swarmproof.supervisor.search.capacity.loads import Stage
+from swarmproof.supervisor.search.capacity.loads import LevelStage
 from swarmproof.supervisor.search.capacity.overload import judge
 
 START_S, RATE, OVERLOAD_S, WATCHED_S = 1000, 50, 4, 16
-STAGES = [Stage(2 * RATE, OVERLOAD_S), Stage(RATE, WATCHED_S)]
+STAGES = [LevelStage(2 * RATE, OVERLOAD_S), LevelStage(RATE, WATCHED_S)]
 
 
 def judged(failing, limit="p99"):

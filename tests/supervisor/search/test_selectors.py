@@ -4,11 +4,11 @@ import pytest
 
 from swarmproof.judge.limit_language.limits import read_limit, split_limit
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
-from swarmproof.supervisor.search.capacity.finder import Finder
+from swarmproof.supervisor.search.capacity.finder import CapacityFinder
 from swarmproof.supervisor.search.capacity.goal import Goal
-from swarmproof.supervisor.search.capacity.results import Result
+from swarmproof.supervisor.search.capacity.results import CapacityResult
 from swarmproof.supervisor.search.capacity.sample_size import sample_size
-from swarmproof.supervisor.search.capacity.window import Window
+from swarmproof.supervisor.search.capacity.window import MeasuredWindow
 from swarmproof.targets.runtime.errors import TargetError
 from tests.supervisor.search.truth.runs import VISITOR, open_search, write_plan
 
@@ -22,7 +22,7 @@ def window_of(*groups):
             recorder.record(name, end_ns - time_ms * 10**6, end_ns - time_ms * 10**6, end_ns, outcome, sender)
     store = LatencyStore(start_ns=1000 * 10**9, end_ns=1006 * 10**9)
     store.add(recorder.take())
-    return Window(store, 1002, 1006, 1006)
+    return MeasuredWindow(store, 1002, 1006, 1006)
 
 
 def judged(window, limit, rate=None):
@@ -88,6 +88,6 @@ def test_a_selector_that_matches_nothing_is_refused_before_the_search(tmp_path):
 def test_a_step_times_every_run_of_a_limited_task(tmp_path, bound, outcome):
     plan = write_plan(tmp_path, VISITOR, {"front": "worker thread 0"})
     series, goal = open_search(plan, [f"p95{{task:Visitor.visit}} < {bound}", "p95{class:Visitor} < 5s"], 10)
-    finder = Finder(series, goal)
-    series.conduct(lambda: finder.bracket.measure(200, False), lambda: Result(finder, series).summary(), ())
+    finder = CapacityFinder(series, goal)
+    series.conduct(lambda: finder.bracket.measure(200, False), lambda: CapacityResult(finder, series).summary(), ())
     assert finder.steps[-1].outcome == outcome, finder.steps[-1].reason

@@ -12,7 +12,7 @@ from swarmproof import PlanError, run_plan
 from swarmproof.records.run_directory import RunDirectoryError
 from swarmproof.supervisor.api.result import CheckResult
 from swarmproof.supervisor.plan.schema import load_plan
-from swarmproof.supervisor.search.series import OutOfTime, Settings
+from swarmproof.supervisor.search.series import OutOfTime, SeriesSettings
 from swarmproof.supervisor.search.shrink.finding import read_finding
 from swarmproof.supervisor.search.shrink.results import shrink_run
 from swarmproof.targets.runtime.ending import Terminated
@@ -123,7 +123,7 @@ def test_only_a_finished_search_says_not_reproduced(folder, tmp_path, monkeypatc
 
     verdict = json.loads((folder / "original/verdict.json").read_text())
     monkeypatch.setattr("swarmproof.supervisor.search.series.run_in_child", run)
-    assert shrink_run(folder / "original", None, tmp_path / "bug.toml", Settings(tmp_path, quiet=True)) != 0
+    assert shrink_run(folder / "original", None, tmp_path / "bug.toml", SeriesSettings(tmp_path, quiet=True)) != 0
     result = json.loads(next(tmp_path.glob("*/summary.json")).read_text())
     written = result["plan_file"] and len(load_plan(result["plan_file"])[1].fault)
     assert (result["headline"], written) == (headline, faults)

@@ -10,12 +10,12 @@ from hypothesis import strategies as st
 
 from swarmproof.faults.schedule import parse_fault
 from swarmproof.supervisor.api.result import CheckResult
-from swarmproof.supervisor.search.shrink.cases import Case, Reductions
+from swarmproof.supervisor.search.shrink.cases import Reductions, ShrinkCase
 from swarmproof.supervisor.search.shrink.shrinker import Shrinker
 from swarmproof.supervisor.search.violations import violations_of
 
 KINDS = ("kill follower", "pause follower", "partition leader", "kill leader", "pause leader", "partition follower")
-LONG = Case(tuple(parse_fault(f"{what} @{10 + 20 * place}s for 8s") for place, what in enumerate(KINDS)), 40, 150)
+LONG = ShrinkCase(tuple(parse_fault(f"{what} @{10 + 20 * place}s for 8s") for place, what in enumerate(KINDS)), 40, 150)
 
 
 def shrunk(fails, original=LONG, suspect=None, runs=math.inf):
@@ -52,7 +52,7 @@ def test_two_faults_that_are_needed_together_stay_in_order():
 
 def test_a_bug_that_needs_no_fault_loses_them_all():
     shrinker, _ = shrunk(lambda _: True)
-    assert shrinker.best == Case((), 1, 2)
+    assert shrinker.best == ShrinkCase((), 1, 2)
 
 
 def test_the_suspect_is_tried_first():
@@ -64,7 +64,7 @@ def test_a_bug_that_depends_on_luck_gets_its_fault_repeated():
     def chance(case):
         return 1 - 0.5 ** whats(case).count("kill leader")
 
-    original = Case((parse_fault("kill leader @30s restart 1s"),), 10, 60)
+    original = ShrinkCase((parse_fault("kill leader @30s restart 1s"),), 10, 60)
     results = []
     for seed in range(40):
         rng = random.Random(seed)
@@ -74,7 +74,7 @@ def test_a_bug_that_depends_on_luck_gets_its_fault_repeated():
 
 def test_the_hit_rate_comes_from_runs_that_did_not_choose_the_case():
     answers = iter([False, *[True] * 2, *[False] * 1000])
-    shrinker, _ = shrunk(lambda _: next(answers), Case(LONG.faults[:1], 1, 30))
+    shrinker, _ = shrunk(lambda _: next(answers), ShrinkCase(LONG.faults[:1], 1, 30))
     tally = shrinker.measured[shrinker.best]
     assert (tally.hits, tally.runs, shrinker.is_reliable) == (0, 10, False)
 
@@ -86,7 +86,7 @@ def test_time_is_left_to_measure_the_result():
 
 
 def test_an_unreliable_result_leaves_time_for_a_reliable_one():
-    original = Case((parse_fault("pause leader @3s for 4s"),), 10, 13)
+    original = ShrinkCase((parse_fault("pause leader @3s for 4s"),), 10, 13)
     for runs in range(20, 45):
         luck = itertools.cycle([True] * 4 + [False] * 3)
 
@@ -107,7 +107,7 @@ FAULTS = st.lists(st.tuples(st.floats(0, 100), st.none() | st.floats(0.2, 30)), 
 @pytest.mark.further
 @given(FAULTS, st.integers(1, 500))
 def test_every_reduction_keeps_its_faults_in_order_and_within_the_run(faults, users):
-    case, reductions = Case(faults, users, 135), Reductions()
+    case, reductions = ShrinkCase(faults, users, 135), Reductions()
     for smaller in (
         *reductions.fewer_faults(case, None, 2),
         *reductions.shorter(case),

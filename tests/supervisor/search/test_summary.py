@@ -12,7 +12,7 @@ from swarmproof.supervisor.api.result import CheckResult
 from swarmproof.supervisor.search.disk_limit import DiskLimit
 from swarmproof.supervisor.search.repeat import summary_of
 from swarmproof.supervisor.search.summary import write_summary
-from swarmproof.supervisor.search.trial import Trial, worst_of
+from swarmproof.supervisor.search.trial import SeriesTrial, worst_of
 from tests.support.browser import chromium, too_faint
 
 VERDICTS = {0: "valid", 1: "invalid", 2: "unknown", 3: "unknown", 4: "valid"}
@@ -29,7 +29,7 @@ def trial_in(folder, number, code, reason="", checks=(), *, observations=()):
         total=SimpleNamespace(failed=0, unknown=0),
     )
     result.observations = observations
-    trial = Trial(number, f"seed {number}", number, folder / f"{number:03}-run", result)
+    trial = SeriesTrial(number, f"seed {number}", number, folder / f"{number:03}-run", result)
     (trial.directory / "nodes/n1/data").mkdir(parents=True)
     (trial.directory / "nodes/n1/data/file").write_bytes(os.urandom(100_000))
     (trial.directory / "nodes/n1/log").write_text("log")

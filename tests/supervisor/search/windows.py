@@ -1,7 +1,7 @@
 """Windows of a search, from simulated queues."""
 
 from swarmproof.records.measurements.latency import LatencyRecorder, LatencyStore
-from swarmproof.supervisor.search.capacity.window import Window
+from swarmproof.supervisor.search.capacity.window import MeasuredWindow
 
 START_S, LENGTH_S = 1000, 6
 
@@ -14,4 +14,4 @@ def window_of(requests):
         recorder.record(name, due_ns, due_ns, ended_ns, outcome)
     store = LatencyStore(start_ns=START_S * 10**9, end_ns=(START_S + LENGTH_S) * 10**9)
     store.add(recorder.take())
-    return Window(store, START_S + 2, START_S + LENGTH_S, START_S + LENGTH_S)
+    return MeasuredWindow(store, START_S + 2, START_S + LENGTH_S, START_S + LENGTH_S)

@@ -8,7 +8,7 @@ import sys
 
 import pytest
 
-from swarmproof.supervisor.watch.child_watch import Child, crash_of
+from swarmproof.supervisor.watch.child_watch import WatchedChild, crash_of
 from swarmproof.targets.runtime.exit_status import ExitStatus
 from swarmproof.targets.runtime.usage import Descendant
 from tests.support.real_runs import RealRun
@@ -103,5 +103,5 @@ def test_the_status_of_a_reaped_process_is_known_on_a_python_without_pidfd_open(
     ],
 )
 def test_a_crash_is_read_from_the_log(line, has_crashed):
-    child = Child(Descendant(123, 0, 0, "worker", "worker", 0, is_stopped=False, wait_status=None), 0, 0)
+    child = WatchedChild(Descendant(123, 0, 0, "worker", "worker", 0, is_stopped=False, wait_status=None), 0, 0)
     assert bool(crash_of(child, [line.encode()])) == has_crashed

@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final
 
-from swarmproof.supervisor.launcher.pods.session import Session
+from swarmproof.supervisor.launcher.pods.session import AgentConnection
 from swarmproof.targets.runtime.sockets.loopback import LOOPBACK
 
 _MAX_HEAD_BYTES: Final = 8192
@@ -23,10 +23,10 @@ _REQUEST: Final = re.compile(rb"CONNECT \[?([\w.:-]+?)\]?:(\d{1,5}) HTTP/1\.[01]
 _LOGIN: Final = re.compile(rb"\r\n(?i:proxy-authorization): *Basic +(\S+)")
 
 
-class Gateway:
+class PodGateway:
     """It needs a password, because other users of this machine must not reach into the cluster."""
 
-    def __init__(self, sessions: Sequence[Session]) -> None:
+    def __init__(self, sessions: Sequence[AgentConnection]) -> None:
         self._sessions = sessions
         login = f"master:{secrets.token_hex(16)}"
         self._login = base64.b64encode(login.encode())

@@ -14,9 +14,9 @@ from swarmproof.load.startup.jobs import GATEWAY_VARIABLE
 from swarmproof.supervisor.launcher.last_words import last_words
 from swarmproof.supervisor.launcher.pods import status
 from swarmproof.supervisor.launcher.pods.agent import installation
-from swarmproof.supervisor.launcher.pods.gateway import Gateway
+from swarmproof.supervisor.launcher.pods.gateway import PodGateway
 from swarmproof.supervisor.launcher.pods.manifest import CONTAINER, PERMISSIONS, job_manifest
-from swarmproof.supervisor.launcher.pods.session import COMMAND, Session
+from swarmproof.supervisor.launcher.pods.session import COMMAND, AgentConnection
 from swarmproof.supervisor.launcher.pods.worker import PodWorker
 from swarmproof.supervisor.launcher.remote_workers import RemoteWorker
 from swarmproof.supervisor.plan.load_tables import KubernetesTable
@@ -62,8 +62,8 @@ class WorkerJob:
         pull_secrets: Sequence[Object] = (),
     ) -> None:
         self.table, self.bundle, self._pull_secrets = table, bundle, pull_secrets
-        self.sessions: list[Session] = []
-        self.gateway = Gateway(self.sessions)
+        self.sessions: list[AgentConnection] = []
+        self.gateway = PodGateway(self.sessions)
         # The host names that the users load must mean the same to the master as to the pods.
         self.master_environment: Mapping[str, str] = {GATEWAY_VARIABLE: json.dumps([self.gateway.url, loaded_names])}
         self._namespace, self.size, self._say = namespace, workers, say
@@ -191,14 +191,14 @@ class WorkerJob:
         message += f"; events: {' | '.join(new)}" if new else ""
         raise TargetNotStarted("; ".join(filter(None, (message, status.remedy_for(message)))))
 
-    def _connect(self, pod: str) -> Session:
-        session = Session(pod, self._namespace.execute(pod, CONTAINER, [*COMMAND]))
+    def _connect(self, pod: str) -> AgentConnection:
+        session = AgentConnection(pod, self._namespace.execute(pod, CONTAINER, [*COMMAND]))
         self.sessions.append(session)
         if not self._may_exist:  # `close` has been called meanwhile
             session.close()
         return session
 
-    def _check(self, session: Session, expected: Mapping[str, str], deadline: float) -> None:
+    def _check(self, session: AgentConnection, expected: Mapping[str, str], deadline: float) -> None:
         """Raise TargetError unless the pod has this machine's swarmproof and Locust."""
         image = self.table.image
         if not session.has_answered.wait(max(REPORTED_WITHIN_S, deadline - time.monotonic())):

@@ -44,7 +44,7 @@ class _Opening(NamedTuple):
     error: queue.SimpleQueue[str]
 
 
-class Session:
+class AgentConnection:
     """Starts the agent over a `channel` to COMMAND, and keeps it alive until `close`. Callbacks come from threads."""
 
     def __init__(self, pod: str, channel: Channel) -> None:

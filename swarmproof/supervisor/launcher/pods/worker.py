@@ -11,7 +11,7 @@ from swarmproof.core.redaction.logs import read_tail
 from swarmproof.load.fleet.joining.files import Bundle
 from swarmproof.load.startup.jobs import COPY_VARIABLE, LOCUST_PROGRAM, POD_VARIABLE
 from swarmproof.supervisor.launcher.pods.agent import FILES
-from swarmproof.supervisor.launcher.pods.session import Session
+from swarmproof.supervisor.launcher.pods.session import AgentConnection
 from swarmproof.targets.runtime.process import LOG_NAME, TAIL_BYTES
 from swarmproof.targets.runtime.sockets.loopback import LOOPBACK
 
@@ -26,7 +26,7 @@ class PodWorker:
         self,
         directory: Path,
         bundle: Bundle,
-        session: Session,
+        session: AgentConnection,
         why_stopped: Callable[[str], str],
         *,
         env: Mapping[str, str],

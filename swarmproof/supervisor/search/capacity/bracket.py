@@ -21,7 +21,7 @@ _RETREATS: Final = (0.97, 0.94, 0.88, 0.75, 0.5)
 _LOWEST_SHARE: Final = 1 / 50
 
 
-class Probe(Protocol):
+class MeasuredLevel(Protocol):
     """What the search needs of a step."""
 
     level: float
@@ -41,7 +41,7 @@ class Probe(Protocol):
 
 
 @dataclass
-class Bracket[P: Probe]:
+class Bracket[P: MeasuredLevel]:
     """`measure(level, confirming)` runs a step. Levels are rates, or users if `whole`."""
 
     measure: Callable[[float, bool], P]

@@ -9,7 +9,7 @@ from swarmproof.records.measurements.offered import REQUESTS, TASKS
 from swarmproof.report.numbers import duration
 from swarmproof.report.templating import element, svg
 from swarmproof.supervisor.search.capacity.loads import per_second
-from swarmproof.supervisor.search.capacity.step import Step
+from swarmproof.supervisor.search.capacity.step import CapacityStep
 from swarmproof.supervisor.search.capacity.window import name_of
 
 _WIDTH, _HEIGHT = 900, 340
@@ -17,7 +17,10 @@ _LEFT, _RIGHT, _TOP, _BOTTOM = 62, 876, 26, 296
 
 
 def latency_chart(
-    steps: Sequence[Step], limit: Limit | None, capacity: tuple[float, float, float] | None, unit: str = REQUESTS
+    steps: Sequence[CapacityStep],
+    limit: Limit | None,
+    capacity: tuple[float, float, float] | None,
+    unit: str = REQUESTS,
 ) -> str:
     """`capacity`: its lower bound, value and upper bound. "" without a measured step."""
     points = [(step, step.latency_s) for step in sorted(steps, key=lambda one: one.level) if step.latency_s]

@@ -14,7 +14,7 @@ from swarmproof.judge.limit_language.limits import Limit, Result
 from swarmproof.judge.limit_language.selectors import expanded, is_each, limit_on, limits_by_name
 from swarmproof.report.contents import Contents
 from swarmproof.supervisor.search.capacity.goal import DEFAULT_FAILURES, Goal
-from swarmproof.supervisor.search.capacity.window import Breach, Window, name_of
+from swarmproof.supervisor.search.capacity.window import Breach, MeasuredWindow, name_of
 
 #: Of the doubts about a figure's samples, those that fail a step, and those that leave it undecided.
 FAILING: Final = Cause.WAITS | Cause.UNRECORDED
@@ -26,7 +26,7 @@ class StepLimits:
     """The limits of a search in the measured seconds of one step."""
 
     goal: Goal
-    window: Window
+    window: MeasuredWindow
     contents: Contents
     _readings: dict[Limit, OfSamples | None] = field(default_factory=dict, init=False)
 

@@ -7,14 +7,14 @@ from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.records.rates import MAX_RATE_PER_S
 from swarmproof.supervisor.search.capacity.bracket import GROWTH, RESOLUTION, Bracket
 from swarmproof.supervisor.search.capacity.goal import FAULT_AT_S, Goal
-from swarmproof.supervisor.search.capacity.loads import Stage, level_text, per_second, run_stages
-from swarmproof.supervisor.search.capacity.overload import WATCHED_HOLDS, Recovery, read_recovery, stages_for
+from swarmproof.supervisor.search.capacity.loads import LevelStage, level_text, per_second, run_stages
+from swarmproof.supervisor.search.capacity.overload import WATCHED_HOLDS, OverloadRecovery, read_recovery, stages_for
 from swarmproof.supervisor.search.capacity.sample_size import MIN_REQUESTS
-from swarmproof.supervisor.search.capacity.step import Step, read_step
-from swarmproof.supervisor.search.capacity.users import Users
+from swarmproof.supervisor.search.capacity.step import CapacityStep, read_step
+from swarmproof.supervisor.search.capacity.users import UserEstimate
 from swarmproof.supervisor.search.harness_errors import HarnessError
-from swarmproof.supervisor.search.series import Series
-from swarmproof.supervisor.search.trial import Trial
+from swarmproof.supervisor.search.series import RunSeries
+from swarmproof.supervisor.search.trial import SeriesTrial
 from swarmproof.targets.runtime.errors import TargetError
 
 FIRST_RATE_PER_S: Final = 20.0
@@ -33,11 +33,11 @@ DRAINED_S: Final = 0.5
 DRAIN: Final = "drain"
 
 
-class Stuck(Exception):
+class SearchStuck(Exception):
     """The search cannot go on; the text says why."""
 
 
-def longer_hold_s(step: Step, hold_s: float) -> float:
+def longer_hold_s(step: CapacityStep, hold_s: float) -> float:
     """Return for how long to repeat a step that has too few samples; 0 if its outcome can be used."""
     size = step.size
     if size is None or size.share >= 1 or step.purpose == DRAIN:
@@ -53,19 +53,19 @@ def longer_hold_s(step: Step, hold_s: float) -> float:
     return min(each_s * MIN_REQUESTS, MAX_STRETCH_S) if is_short else 0.0
 
 
-class Finder:
-    def __init__(self, series: Series, goal: Goal) -> None:
+class CapacityFinder:
+    def __init__(self, series: RunSeries, goal: Goal) -> None:
         self._series, self.goal = series, goal
-        self.steps: list[Step] = []
-        self.bracket: Bracket[Step] = Bracket(self._measure, whole=not goal.by_rate)
-        self.recovery: Recovery | None = None
+        self.steps: list[CapacityStep] = []
+        self.bracket: Bracket[CapacityStep] = Bracket(self._measure, whole=not goal.by_rate)
+        self.recovery: OverloadRecovery | None = None
         #: Why a system that we did not start failed under light load after an overload.
         self.still_failing = ""
         self._failover_s: int | None = None
         plan = series.base.plan
         # A plan's services are started anew for each step, unless the load goes to some other address.
         self._is_ours = bool(plan.target) and (not plan.load.host or bool(plan.check_references()))
-        self._users = Users(plan, goal, self.steps)
+        self._users = UserEstimate(plan, goal, self.steps)
         series.remaining_s = self._remaining_s
 
     def search(self) -> None:
@@ -78,18 +78,18 @@ class Finder:
         try:
             self.bracket.search(start)
             self._overload()
-        except Stuck as error:
+        except SearchStuck as error:
             self.still_failing = str(error)
         except HarnessError as error:
             self._check_started(error.trial)
             raise
 
-    def _check_started(self, trial: Trial) -> None:
+    def _check_started(self, trial: SeriesTrial) -> None:
         """Errors: TargetError if the first step sent no load, which leaves nothing to summarize."""
         if trial.exit_code == EXIT_HARNESS and not self.steps and not (trial.result and trial.result.total.count):
             raise TargetError(trial.reason)
 
-    def _measure(self, level: float, confirming: bool) -> Step:
+    def _measure(self, level: float, confirming: bool) -> CapacityStep:
         purpose = "confirm" if confirming else "search"
         step = self._step(level, purpose)
         while self._users.raise_after(step):
@@ -98,7 +98,7 @@ class Finder:
         self._users.blame(step)
         return step
 
-    def _step(self, level: float, purpose: str) -> Step:
+    def _step(self, level: float, purpose: str) -> CapacityStep:
         """Run a step, and repeat it for longer until it has enough requests. The budget ends that."""
         hold_s = self._hold_s(level)
         if purpose == DRAIN:
@@ -118,18 +118,18 @@ class Finder:
                 return _HOLD_MARGIN * step.measured_s / step.size.share * step.level / level
         return 0.0
 
-    def _run(self, level: float, purpose: str, hold_s: float) -> tuple[Step, float]:
+    def _run(self, level: float, purpose: str, hold_s: float) -> tuple[CapacityStep, float]:
         """Return the step, and the hold with which to repeat it, or 0."""
         goal, cycle_s = self.goal, self._cycle_s()
         warm_up_s = goal.warm_up_s + (0 if goal.by_rate else min(cycle_s, MAX_STRETCH_S))
-        stages = [*self._lead_in(level), Stage(level, math.ceil(warm_up_s + hold_s + 0.4))]
+        stages = [*self._lead_in(level), LevelStage(level, math.ceil(warm_up_s + hold_s + 0.4))]
         users = self._users.count_for(level)
         trial = run_stages(
             self._series, goal, f"{purpose} {level_text(goal, level)}", stages, users, warm_up_s=warm_up_s
         )
         self._check_started(trial)
         skipped_s = sum(stage.duration_s for stage in stages[:-1]) + warm_up_s
-        step = read_step(Step(level, users, purpose, trial), goal, skipped_s, self.steps)
+        step = read_step(CapacityStep(level, users, purpose, trial), goal, skipped_s, self.steps)
         if not self.steps and step.fail_ratio == 1 and step.failure:
             raise TargetError(f"no request succeeded at {level_text(goal, level)}: {step.failure}")
         self._learn_from(step)
@@ -145,7 +145,7 @@ class Finder:
         self._series.say(f"     {step.outcome}, {delivered} {goal.outcome}{reason}")
         return step, longer_s
 
-    def _learn_from(self, step: Step) -> None:
+    def _learn_from(self, step: CapacityStep) -> None:
         """Set how far the next step may go, and how long it waits for a failover."""
         goal, trial = self.goal, step.trial
         step.ceiling = self._ceiling(step)
@@ -166,7 +166,7 @@ class Finder:
         for _ in range(DRAIN_ATTEMPTS):
             if (step := self._step(lightest, DRAIN)).passed:
                 return
-        raise Stuck(f"at {level_text(self.goal, lightest)}, which passed before, {step.reason}")
+        raise SearchStuck(f"at {level_text(self.goal, lightest)}, which passed before, {step.reason}")
 
     def _overload(self) -> None:
         passing, failing = self.bracket.passing, self.bracket.failing
@@ -181,11 +181,13 @@ class Finder:
         self.recovery = read_recovery(trial, self.goal, stages, passing.throughput_per_s)
         self._series.say(f"     {'recovered' if self.recovery.recovers else self.recovery.reason}")
 
-    def _lead_in(self, level: float) -> list[Stage]:
+    def _lead_in(self, level: float) -> list[LevelStage]:
         """Faults are injected under a light load, so that their outage leaves no backlog."""
         light = min(level, FIRST_RATE_PER_S if self.goal.by_rate else FIRST_USERS)
         return (
-            [Stage(light, math.ceil(FAULT_AT_S) + (self._failover_s or FIRST_FAILOVER_S))] if self.goal.faults else []
+            [LevelStage(light, math.ceil(FAULT_AT_S) + (self._failover_s or FIRST_FAILOVER_S))]
+            if self.goal.faults
+            else []
         )
 
     def _cycle_s(self) -> float:
@@ -200,7 +202,7 @@ class Finder:
         needed_s = _HOLD_MARGIN * MIN_REQUESTS / level * (1 if self.goal.by_rate else cycle_s)
         return max(self.goal.hold_s, min(MAX_STRETCH_S, max(needed_s, 2 * cycle_s)))
 
-    def _ceiling(self, step: Step) -> float:
+    def _ceiling(self, step: CapacityStep) -> float:
         goal = self.goal
         if goal.by_rate:
             return goal.max_rate_per_s

@@ -32,7 +32,7 @@ FAULT_AT_S: Final = 2.0
 MIN_HOLD_S: Final = 4
 
 
-class Wishes(NamedTuple):
+class CapacityOptions(NamedTuple):
     """The options as typed."""
 
     thresholds: Sequence[str]
@@ -94,7 +94,7 @@ class Goal:
         return any(covers(subject, name) for subject in self.tolerated)
 
 
-def read_goal(base: BasePlan, wishes: Wishes) -> Goal:
+def read_goal(base: BasePlan, wishes: CapacityOptions) -> Goal:
     """Errors: PlanError, TargetError."""
     plan = base.plan
     limits, notes = _limits_of(base, wishes)
@@ -131,7 +131,7 @@ def read_goal(base: BasePlan, wishes: Wishes) -> Goal:
     return _with_unit(goal, base, wishes)
 
 
-def _limits_of(base: BasePlan, wishes: Wishes) -> tuple[tuple[Limit, ...], list[str]]:
+def _limits_of(base: BasePlan, wishes: CapacityOptions) -> tuple[tuple[Limit, ...], list[str]]:
     """Return the limits of the search, and notes on what it leaves out of the plan."""
     plan = base.plan
     of_queries = [limit for limit in plan.limits if query_named(limit, plan.queries)]
@@ -148,7 +148,7 @@ def _limits_of(base: BasePlan, wishes: Wishes) -> tuple[tuple[Limit, ...], list[
     return limits, notes
 
 
-def _with_unit(goal: Goal, base: BasePlan, wishes: Wishes) -> Goal:
+def _with_unit(goal: Goal, base: BasePlan, wishes: CapacityOptions) -> Goal:
     """Choose what a script without `Load`s is searched by: users, requests or tasks."""
     plan, script = base.plan, base.resolved.checked_defines
     counts = {key_of(name): value for name, value in plan.load.locust_options.items()}.get("rate_counts", "auto")
@@ -170,7 +170,7 @@ def _of_stages(base: BasePlan, limits: Sequence[Limit]) -> list[Limit]:
     return [limit for limit, selector in selectors if selector and selector.stage]
 
 
-def _with_shares(goal: Goal, profile: LoadProfile, wishes: Wishes) -> Goal:
+def _with_shares(goal: Goal, profile: LoadProfile, wishes: CapacityOptions) -> Goal:
     """Search by the sum of the classes' rates, and keep their proportions."""
     for group in profile.groups:
         if why := _why_unscalable(group):

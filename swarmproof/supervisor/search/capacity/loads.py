@@ -13,8 +13,8 @@ from swarmproof.records.measurements.offered import TASKS
 from swarmproof.report.numbers import count, some
 from swarmproof.supervisor.plan.schema import Plan
 from swarmproof.supervisor.search.capacity.goal import Goal
-from swarmproof.supervisor.search.series import Series
-from swarmproof.supervisor.search.trial import Trial
+from swarmproof.supervisor.search.series import RunSeries
+from swarmproof.supervisor.search.trial import SeriesTrial
 from swarmproof.supervisor.search.variants import BasePlan
 
 #: The kernel's timestamps can halve a process's highest rate. Its own can only overstate a response time.
@@ -22,14 +22,14 @@ KERNEL_TIMES_BELOW_PER_S: Final = 8000
 _SHAPE: Final = str(resources.files("swarmproof") / "locustfiles" / "_user_steps.py")
 
 
-class Stage(NamedTuple):
+class LevelStage(NamedTuple):
     level: float
     duration_s: int
 
 
 def run_stages(
-    series: Series, goal: Goal, label: str, stages: Sequence[Stage], users: int, *, warm_up_s: float = 0
-) -> Trial:
+    series: RunSeries, goal: Goal, label: str, stages: Sequence[LevelStage], users: int, *, warm_up_s: float = 0
+) -> SeriesTrial:
     """`users` carry an open load; in a closed one the levels are the users. Errors: OutOfTime, PlanError."""
     base = series.base
     load = _load_table(base, goal, stages, users, warm_up_s)
@@ -46,7 +46,9 @@ def run_stages(
     return series.run(label, values)
 
 
-def _load_table(base: BasePlan, goal: Goal, stages: Sequence[Stage], users: int, warm_up_s: float) -> dict[str, Any]:
+def _load_table(
+    base: BasePlan, goal: Goal, stages: Sequence[LevelStage], users: int, warm_up_s: float
+) -> dict[str, Any]:
     """Return what a step changes in the plan's `[load]`. None removes a key."""
     load: dict[str, Any] = {"users": users, "spawn_rate": None, "warm_up": None, "stage": None, "rate": None}
     if warm_up_s and not goal.faults:  # a fault needs the seconds before it as its baseline
@@ -73,13 +75,13 @@ def _load_table(base: BasePlan, goal: Goal, stages: Sequence[Stage], users: int,
     return load
 
 
-def _rate_text(stages: Sequence[Stage], share: float = 1.0) -> str:
+def _rate_text(stages: Sequence[LevelStage], share: float = 1.0) -> str:
     rates = [f"{stage.level * share:.9f}".rstrip("0").rstrip(".") for stage in stages]
     timed = (f"{rate} for {stage.duration_s}s" for rate, stage in zip(rates, stages[:-1], strict=False))
     return " then ".join([*timed, rates[-1]])
 
 
-def _class_loads(plan: Plan, goal: Goal, stages: Sequence[Stage], users: int) -> dict[str, Any]:
+def _class_loads(plan: Plan, goal: Goal, stages: Sequence[LevelStage], users: int) -> dict[str, Any]:
     """Each class may have all `users`, since a rare one can be the slowest. A graceful end would dilute the rates."""
     classes = plan.load.class_loads
     for name, share in goal.shares:

@@ -6,10 +6,10 @@ from typing import Final
 
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.supervisor.search.capacity.goal import Goal
-from swarmproof.supervisor.search.capacity.loads import Stage
-from swarmproof.supervisor.search.capacity.step import Step, contents_of, read_step
-from swarmproof.supervisor.search.capacity.window import Window
-from swarmproof.supervisor.search.trial import Trial
+from swarmproof.supervisor.search.capacity.loads import LevelStage
+from swarmproof.supervisor.search.capacity.step import CapacityStep, contents_of, read_step
+from swarmproof.supervisor.search.capacity.window import MeasuredWindow
+from swarmproof.supervisor.search.trial import SeriesTrial
 
 OVERLOAD: Final = 1.5
 #: Retry storms persist at this share of the capacity, while a plain queue drains in 1.7 times the overload's length.
@@ -23,41 +23,45 @@ _REQUESTS_IN_A_PERIOD: Final = 10
 
 
 @dataclass(frozen=True)
-class Recovery:
+class OverloadRecovery:
     """`recovers` is None if the run does not show it; `reason` then says why, or else what still failed."""
 
-    trial: Trial
-    overload: Stage
-    after: Stage
+    trial: SeriesTrial
+    overload: LevelStage
+    after: LevelStage
     recovers: bool | None
     after_s: float | None = None
     reason: str = ""
 
 
-def stages_for(goal: Goal, passing: float, failing: float, highest: float, hold_s: int) -> list[Stage]:
+def stages_for(goal: Goal, passing: float, failing: float, highest: float, hold_s: int) -> list[LevelStage]:
     """Normal load, overload, normal load."""
     normal, overload = NORMAL * passing, min(highest, max(OVERLOAD * passing, failing))
     levels = [float(f"{level:.4g}") if goal.by_rate else max(1, round(level)) for level in (normal, overload)]
     before_s = math.ceil(goal.warm_up_s) + 2
-    return [Stage(levels[0], before_s), Stage(levels[1], hold_s), Stage(levels[0], WATCHED_HOLDS * hold_s)]
+    return [
+        LevelStage(levels[0], before_s),
+        LevelStage(levels[1], hold_s),
+        LevelStage(levels[0], WATCHED_HOLDS * hold_s),
+    ]
 
 
-def read_recovery(trial: Trial, goal: Goal, stages: list[Stage], capacity_per_s: float) -> Recovery:
+def read_recovery(trial: SeriesTrial, goal: Goal, stages: list[LevelStage], capacity_per_s: float) -> OverloadRecovery:
     overload, after = stages[-2:]
     if trial.result is None:
-        return Recovery(trial, overload, after, None, reason=trial.error)
+        return OverloadRecovery(trial, overload, after, None, reason=trial.error)
     contents = contents_of(trial)
     if (deaths := contents.info.unexpected_deaths) and "services" not in trial.checks_with("valid"):
-        return Recovery(trial, overload, after, False, reason=deaths[0].partition("\n")[0].removesuffix(":"))
+        return OverloadRecovery(trial, overload, after, False, reason=deaths[0].partition("\n")[0].removesuffix(":"))
     ended_s = sum(one.duration_s for one in stages[:-1])
     recovers, after_s, reason = judge(contents.latency, goal, stages, ended_s, capacity_per_s)
-    if recovers is False and (late := read_step(Step(after.level, 0, "", trial), goal, ended_s, ()).generator):
-        return Recovery(trial, overload, after, None, reason=f"the load generator {late}")
-    return Recovery(trial, overload, after, recovers, after_s, reason)
+    if recovers is False and (late := read_step(CapacityStep(after.level, 0, "", trial), goal, ended_s, ()).generator):
+        return OverloadRecovery(trial, overload, after, None, reason=f"the load generator {late}")
+    return OverloadRecovery(trial, overload, after, recovers, after_s, reason)
 
 
 def judge(
-    store: LatencyStore, goal: Goal, stages: list[Stage], elapsed_s: float, capacity_per_s: float
+    store: LatencyStore, goal: Goal, stages: list[LevelStage], elapsed_s: float, capacity_per_s: float
 ) -> tuple[bool | None, float | None, str]:
     """Return whether it recovered, after how long, and why not. The overload ended `elapsed_s` into the load."""
     overload, after = stages[-2:]
@@ -66,7 +70,7 @@ def judge(
 
     def first_breach(start: int, end: int, level: float, *, is_rest: bool = False) -> str:
         """A period may lack a rare request. The rest of the run may not, and includes those that its end cut off."""
-        window = Window(store, start, end, math.ceil(span.end_s) + 1 if is_rest else end)
+        window = MeasuredWindow(store, start, end, math.ceil(span.end_s) + 1 if is_rest else end)
         breaches = window.breaches(goal, level if goal.by_rate else None, needs_samples=is_rest)
         return next((breach.text for breach in breaches), "")
 

@@ -12,13 +12,13 @@ from swarmproof.report.numbers import count, duration
 from swarmproof.report.published.lines import public
 from swarmproof.report.topics.waiting import waiting_text
 from swarmproof.supervisor.search.capacity.chart import latency_chart
-from swarmproof.supervisor.search.capacity.finder import DRAIN, Finder
-from swarmproof.supervisor.search.capacity.goal import Wishes, read_goal
+from swarmproof.supervisor.search.capacity.finder import DRAIN, CapacityFinder
+from swarmproof.supervisor.search.capacity.goal import CapacityOptions, read_goal
 from swarmproof.supervisor.search.capacity.loads import level_text, per_second
-from swarmproof.supervisor.search.capacity.step import Step
+from swarmproof.supervisor.search.capacity.step import CapacityStep
 from swarmproof.supervisor.search.capacity.window import BACKLOG, SHORTFALL, Breach, name_of
-from swarmproof.supervisor.search.series import Series, Settings
-from swarmproof.supervisor.search.summary import NOT_CHECKED, Published, Row, Summary
+from swarmproof.supervisor.search.series import RunSeries, SeriesSettings
+from swarmproof.supervisor.search.summary import NOT_CHECKED, PublishedTexts, SeriesSummary, TrialRow
 from swarmproof.supervisor.search.variants import BasePlan
 from swarmproof.supervisor.search.waiting import waiting_cell, waiting_json
 
@@ -26,16 +26,16 @@ from swarmproof.supervisor.search.waiting import waiting_cell, waiting_json
 _MOST_SERVICES: Final = 4
 
 
-def find_capacity(base: BasePlan, wishes: Wishes, settings: Settings) -> int:
+def find_capacity(base: BasePlan, wishes: CapacityOptions, settings: SeriesSettings) -> int:
     """Returns the exit code. Errors: PlanError, TargetError."""
     goal = read_goal(base, wishes)
-    series = Series("capacity", base, settings)
-    finder = Finder(series, goal)
-    return series.conduct(finder.search, lambda: Result(finder, series).summary(), goal.faults)
+    series = RunSeries("capacity", base, settings)
+    finder = CapacityFinder(series, goal)
+    return series.conduct(finder.search, lambda: CapacityResult(finder, series).summary(), goal.faults)
 
 
-class Result:
-    def __init__(self, finder: Finder, series: Series) -> None:
+class CapacityResult:
+    def __init__(self, finder: CapacityFinder, series: RunSeries) -> None:
         self._finder, self._series, self._goal = finder, series, finder.goal
         self._passing, self._failing = finder.bracket.passing, finder.bracket.failing
         if self._passing is None and self._failing is not None:  # a confirmation has failed, and no other has passed
@@ -45,7 +45,7 @@ class Result:
         #: No step above it has shown a limit of the system.
         self._at_least = self._failing is None or bool(self._failing.doubt)
 
-    def summary(self) -> Summary:
+    def summary(self) -> SeriesSummary:
         goal, series, steps = self._goal, self._series, self._finder.steps
         bounds, breach = self._bounds(), self._first_breach()
         metric = goal.latency_limit.left if goal.latency_limit else "p99"
@@ -61,7 +61,7 @@ class Result:
             *(("fault", spec.what) for spec in goal.faults),
             *(("note", note) for note in self._notes()),
         ]
-        return Summary(
+        return SeriesSummary(
             f"Capacity: {series.base.plan.title or series.base.name}",
             self._headline(),
             self._lead(bounds),
@@ -81,7 +81,9 @@ class Result:
             charts=[(f"Response time ({metric}) against throughput", chart)] if chart else [],
         ).qualified_by([self._passing.trial] if self._passing else [], with_claims=False)  # the search has the limits
 
-    def _published(self, bounds: tuple[float, float, float] | None, breach: tuple[Step, Breach] | None) -> Published:
+    def _published(
+        self, bounds: tuple[float, float, float] | None, breach: tuple[CapacityStep, Breach] | None
+    ) -> PublishedTexts:
         goal, steps = self._goal, self._finder.steps
         invalid = [trial for trial in self._series.trials if trial.exit_code == EXIT_INVALID]
         facts = [
@@ -95,7 +97,7 @@ class Result:
             *(("note", public(note)) for note in self._notes()),
         ]
         unmet = [f"{one.trial.number:03} {one.trial.label}: {one.published_reason}" for one in steps if not one.passed]
-        return Published(self._lead(bounds, is_published=True), facts, [("Steps that did not pass", unmet)])
+        return PublishedTexts(self._lead(bounds, is_published=True), facts, [("Steps that did not pass", unmet)])
 
     def _class_rates(self) -> dict[str, float]:
         """Return each `Load`'s part of the capacity."""
@@ -127,14 +129,14 @@ class Result:
         alike = [step.throughput_per_s for step in self._finder.steps if step.level == passing.level and step.passed]
         return max(0.0, min(value - margin, *alike)), value, max(value + margin, failing.throughput_per_s, *alike)
 
-    def _first_breach(self) -> tuple[Step, Breach] | None:
+    def _first_breach(self) -> tuple[CapacityStep, Breach] | None:
         """At the lowest load above the capacity. A backlog only announces that a threshold will break."""
         lowest = self._failing.level if self._failing is not None and not self._at_least else math.inf
         above = [step for step in reversed(self._finder.steps) if step.level >= lowest and step.outcome == "failed"]
         found = [(step, breach) for step in above for breach in step.breaches]
         return min(found, key=lambda one: (one[1].limit in (BACKLOG, SHORTFALL), one[0].level), default=None)
 
-    def _waiting_step(self) -> Step | None:
+    def _waiting_step(self) -> CapacityStep | None:
         """Return the step that shows where requests wait at the limit.
 
         Just above the capacity, a backlog may be too short to be seen. The next higher step then shows it.
@@ -153,7 +155,7 @@ class Result:
                 break
         return found
 
-    def _limit_facts(self, breach: tuple[Step, Breach] | None, what: str) -> Iterator[tuple[str, str]]:
+    def _limit_facts(self, breach: tuple[CapacityStep, Breach] | None, what: str) -> Iterator[tuple[str, str]]:
         step = self._waiting_step()
         if breach:
             service = f"{step.waiting.service}; " if step and step.waiting and step.waiting.service else ""
@@ -185,7 +187,7 @@ class Result:
         verb = f"({per_second(self._passing.requests_per_s)} requests/s) run" if goal.unit == TASKS else "succeed"
         return f"{verb}{users} with {limits}{spread}{'' if self._is_confirmed else '; not confirmed'}"
 
-    def _limiting_step(self) -> Step | None:
+    def _limiting_step(self) -> CapacityStep | None:
         """The step that ended the ascent. Its confirmation may have found the generator less busy."""
         if self._failing is not None or (passing := self._passing) is None:
             return self._failing
@@ -262,19 +264,19 @@ class Result:
         if self._passing is None and not self._goal.by_rate and self._failing is not None and self._failing.fail_ratio:
             yield "one user without wait_time sends as fast as it can; add one if the system limits the rate"
 
-    def _row(self, step: Step) -> Row:
+    def _row(self, step: CapacityStep) -> TrialRow:
         times = [NOT_CHECKED if one is None else duration(one * 1e6) for one in (step.p50_s, step.latency_s)]
         failed = NOT_CHECKED if step.fail_ratio is None else f"{step.fail_ratio:.1%}"
         load = level_text(self._goal, step.level) + (f", {count(step.users)} users" if self._goal.by_rate else "")
         cells = [step.purpose, load, step.outcome, per_second(step.throughput_per_s), failed, *times]
-        return Row(cells, step.trial, step.colour)
+        return TrialRow(cells, step.trial, step.colour)
 
-    def _overload_rows(self) -> Iterator[Row]:
+    def _overload_rows(self) -> Iterator[TrialRow]:
         if (recovery := self._finder.recovery) is not None:
             loads = ", then ".join(level_text(self._goal, one.level) for one in (recovery.overload, recovery.after))
             outcomes = {True: ("recovered", "valid"), False: ("failed", "invalid"), None: ("unknown", "unknown")}
             outcome, colour = outcomes[recovery.recovers]
-            yield Row(["overload", loads, outcome, *[NOT_CHECKED] * 4], recovery.trial, colour)
+            yield TrialRow(["overload", loads, outcome, *[NOT_CHECKED] * 4], recovery.trial, colour)
 
     def _rounded(self, bounds: tuple[float, float, float] | None) -> tuple[float | None, ...]:
         """Return the capacity, its lower and upper bound, and its uncertainty. A mere minimum lacks the last two."""
@@ -284,7 +286,9 @@ class Result:
         above = (None, None) if self._at_least else (round(upper, 2), round(max(value - lower, upper - value), 2))
         return round(value, 2), round(lower, 2), *above
 
-    def _data(self, bounds: tuple[float, float, float] | None, breach: tuple[Step, Breach] | None) -> dict[str, Any]:
+    def _data(
+        self, bounds: tuple[float, float, float] | None, breach: tuple[CapacityStep, Breach] | None
+    ) -> dict[str, Any]:
         goal, passing, recovery = self._goal, self._passing, self._finder.recovery
         value, lower, upper, uncertainty = self._rounded(bounds)
         last, busiest = self._limiting_step(), self._busiest()

@@ -15,7 +15,7 @@ from swarmproof.judge.limit_language.selectors import expanded
 from swarmproof.judge.limit_language.statistics import LEAST_BEYOND, least_samples
 from swarmproof.report.comparison.each_name import MOST_UNCOMPARED
 from swarmproof.supervisor.search.capacity.goal import DEFAULT_FAILURES, Goal
-from swarmproof.supervisor.search.capacity.window import SHORTFALL, Breach, Window, name_of
+from swarmproof.supervisor.search.capacity.window import SHORTFALL, Breach, MeasuredWindow, name_of
 
 #: No figure is taken from fewer requests.
 MIN_REQUESTS: Final = 40
@@ -32,7 +32,7 @@ class SampleSize(NamedTuple):
         return self.present / self.needed
 
 
-def sample_size(window: Window, goal: Goal, breaches: Sequence[Breach]) -> SampleSize | None:
+def sample_size(window: MeasuredWindow, goal: Goal, breaches: Sequence[Breach]) -> SampleSize | None:
     """Return the size that decides: the smallest of a pass, the largest of a failure. None if a failure needs none."""
     if not breaches:
         sizes = (SampleSize(_present(window, limit), _needed(limit)) for limit in _of_load(window, goal))
@@ -41,12 +41,12 @@ def sample_size(window: Window, goal: Goal, breaches: Sequence[Breach]) -> Sampl
     return None if None in of_breaches else max(filter(None, of_breaches), key=lambda size: size.share)
 
 
-def _of_load(window: Window, goal: Goal) -> list[Limit]:
+def _of_load(window: MeasuredWindow, goal: Goal) -> list[Limit]:
     """A longer step adds nothing to the requests of `test_start` and `test_stop`."""
     return [limit for limit in goal.limits if not is_only_of_listeners(window.store, limit.operation)]
 
 
-def _present(window: Window, limit: Limit) -> int:
+def _present(window: MeasuredWindow, limit: Limit) -> int:
     """Count a limit's samples. For `*`, count those of the rarest name outside a small share of rare ones.
 
     The rare names must keep the limit too, but no step could be long enough to have many requests of each.
@@ -56,7 +56,7 @@ def _present(window: Window, limit: Limit) -> int:
     return next((size for size, total in zip(sizes, itertools.accumulate(sizes), strict=True) if total > rare), 0)
 
 
-def _of_breaches(window: Window, goal: Goal, breaches: Sequence[Breach]) -> Iterator[SampleSize | None]:
+def _of_breaches(window: MeasuredWindow, goal: Goal, breaches: Sequence[Breach]) -> Iterator[SampleSize | None]:
     limits = {name_of(limit): limit for limit in (DEFAULT_FAILURES, *_of_load(window, goal))}
     for breach in breaches:
         if breach.limit == SHORTFALL and not goal.by_rate:  # nothing succeeded, perhaps because all users were thinking
@@ -69,7 +69,7 @@ def _of_breaches(window: Window, goal: Goal, breaches: Sequence[Breach]) -> Iter
             yield None
 
 
-def _of_miss(window: Window, limit: Limit) -> SampleSize | None:
+def _of_miss(window: MeasuredWindow, limit: Limit) -> SampleSize | None:
     present, bad = _counts(window, limit)
     needed = _needed(limit)
     is_decided = bad > round(_allowed_share(limit) * needed, 6) or bad == present > LEAST_BEYOND
@@ -93,7 +93,7 @@ def _needed(limit: Limit) -> int:
     return max(MIN_REQUESTS, math.ceil(round(least_samples(100 * share), 3)))
 
 
-def _counts(window: Window, limit: Limit) -> tuple[int, int]:
+def _counts(window: MeasuredWindow, limit: Limit) -> tuple[int, int]:
     """Count the samples of a limit, and those of them that failed or are beyond it."""
     samples = window.samples(limit)
     if samples is None:

@@ -23,8 +23,8 @@ from swarmproof.supervisor.search.capacity.doubts import StepLimits
 from swarmproof.supervisor.search.capacity.goal import Goal
 from swarmproof.supervisor.search.capacity.sample_size import SampleSize, sample_size
 from swarmproof.supervisor.search.capacity.waiting import waiting_in
-from swarmproof.supervisor.search.capacity.window import BACKLOG, SHORTFALL, Breach, Window, name_of
-from swarmproof.supervisor.search.trial import Trial
+from swarmproof.supervisor.search.capacity.window import BACKLOG, SHORTFALL, Breach, MeasuredWindow, name_of
+from swarmproof.supervisor.search.trial import SeriesTrial
 from swarmproof.supervisor.search.waiting import waiting_json
 
 #: A process that uses more of a core than this delays its own requests.
@@ -39,13 +39,13 @@ _CORRECTNESS, _CRASH, _EXIT_CODE = "correctness", "a service crashed", "the locu
 
 
 @dataclass
-class Step:
+class CapacityStep:
     """`level` is a rate, or a number of users. Times are in seconds."""
 
     level: float
     users: int
     purpose: str
-    trial: Trial
+    trial: SeriesTrial
     breaches: list[Breach] = field(default_factory=list)
     #: Why the step shows nothing about the system, although it did not pass.
     doubt: str = ""
@@ -134,12 +134,12 @@ class Step:
         }
 
 
-def contents_of(trial: Trial) -> Contents:
+def contents_of(trial: SeriesTrial) -> Contents:
     return read_contents(RunDirectory(trial.directory))
 
 
 @reading_once()
-def read_step(step: Step, goal: Goal, skipped_s: float, earlier: Sequence[Step]) -> Step:
+def read_step(step: CapacityStep, goal: Goal, skipped_s: float, earlier: Sequence[CapacityStep]) -> CapacityStep:
     """Fill in what the run measured after its first `skipped_s`."""
     if step.trial.result is None:
         step.doubt = step.trial.error
@@ -148,7 +148,7 @@ def read_step(step: Step, goal: Goal, skipped_s: float, earlier: Sequence[Step])
     store = contents.with_warm_up or contents.latency
     span = store.span()
     start, end = math.ceil(span.begin_s + skipped_s), span.whole_seconds()[1]
-    window = Window(store, start, max(start, end), math.ceil(span.end_s) + 1)
+    window = MeasuredWindow(store, start, max(start, end), math.ceil(span.end_s) + 1)
     limits = StepLimits(goal, window, contents)
     _read_figures(step, goal, window, earlier)
     _read_failure(step, goal, contents)
@@ -177,7 +177,7 @@ def _are_shares(breaches: Sequence[Breach], goal: Goal) -> bool:
     return all(breach.limit in ratios for breach in breaches)
 
 
-def _read_figures(step: Step, goal: Goal, window: Window, earlier: Sequence[Step]) -> None:
+def _read_figures(step: CapacityStep, goal: Goal, window: MeasuredWindow, earlier: Sequence[CapacityStep]) -> None:
     span = window.store.span()
     step.measured_s = max(1.0, span.end_s - window.start)
     step.throughput_per_s, step.standard_error_per_s = window.throughput(goal.unit)
@@ -192,19 +192,19 @@ def _read_figures(step: Step, goal: Goal, window: Window, earlier: Sequence[Step
     step.is_hopeless = any(time_s is not None and not limit.holds(time_s) for limit, time_s in quickest)
 
 
-def _read_failure(step: Step, goal: Goal, contents: Contents) -> None:
+def _read_failure(step: CapacityStep, goal: Goal, contents: Contents) -> None:
     expected = {*goal.tolerated, *(one.operation for one in goal.limits if one.statistic.counts_failures)}
     failures = sorted(contents.failures, key=lambda one: one.operation in expected)
     step.failure = next((f"{one.operation}: {one.text}" for one in failures), "")
 
 
-def _read_services(step: Step, contents: Contents, start_s: int) -> None:
+def _read_services(step: CapacityStep, contents: Contents, start_s: int) -> None:
     services = ResourceReader(contents.run, start_s * 10**9).read(contents.latency.end_ns)
     step.cpu_percent = {name: used.mean_cpu_percent for name, used in services.items() if used.points}
     step.partly_measured = [name for name, used in services.items() if used.cpu_is_partial]
 
 
-def _read_delays(step: Step, limits: StepLimits, counted: Sequence[Breach]) -> None:
+def _read_delays(step: CapacityStep, limits: StepLimits, counted: Sequence[Breach]) -> None:
     """Note whether the generator's delays can explain every breach. They explain only those that were `counted`."""
     if not step.breaches or (step.doubt and not step.generator):
         return
@@ -217,7 +217,7 @@ def _read_delays(step: Step, limits: StepLimits, counted: Sequence[Breach]) -> N
         step.doubt = step.doubt or f"{step.breaches[0].text}, but the load generator {how}"
 
 
-def _read_verdict(step: Step, contents: Contents) -> None:
+def _read_verdict(step: CapacityStep, contents: Contents) -> None:
     trial = step.trial
     deaths = contents.info.unexpected_deaths
     if trial.exit_code == EXIT_INVALID:
@@ -234,7 +234,7 @@ def _read_verdict(step: Step, contents: Contents) -> None:
         step.breaches.append(Breach(_EXIT_CODE, f"the locustfile set exit code {chosen}"))
 
 
-def _read_feeds(step: Step, goal: Goal, contents: Contents) -> None:
+def _read_feeds(step: CapacityStep, goal: Goal, contents: Contents) -> None:
     """A rate that lacks users builds a backlog in the generator, which is no limit of the system."""
     feeds = empty_feeds(contents.info.load, contents.with_warm_up or contents.latency)
     step.lacks_rows = bool(feeds)
@@ -248,7 +248,7 @@ def _read_feeds(step: Step, goal: Goal, contents: Contents) -> None:
         step.doubt = f"{feeds}; {feeds.remedy}, or lower --max-users"
 
 
-def _read_generator(step: Step, contents: Contents, window: Window, skipped_s: float) -> None:
+def _read_generator(step: CapacityStep, contents: Contents, window: MeasuredWindow, skipped_s: float) -> None:
     info = contents.info
     load, lag_s = info.load, info.load.hub_lag_p99_s
     share = _cpu_share(contents, skipped_s)
@@ -282,7 +282,7 @@ def _cpu_share(contents: Contents, skipped_s: float) -> float:
     return float(max(mean, (last_cpu_s - first_cpu_s) / (last_s - first_s)))
 
 
-def _estimate(step: Step, goal: Goal) -> float | None:
+def _estimate(step: CapacityStep, goal: Goal) -> float | None:
     """An overloaded system delivers about its capacity."""
     if step.passed or not step.throughput_per_s:
         return None

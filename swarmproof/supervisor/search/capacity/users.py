@@ -11,7 +11,7 @@ from typing import Final
 from swarmproof.supervisor.plan.schema import Plan
 from swarmproof.supervisor.search.capacity.goal import Goal
 from swarmproof.supervisor.search.capacity.loads import plan_option
-from swarmproof.supervisor.search.capacity.step import Step
+from swarmproof.supervisor.search.capacity.step import CapacityStep
 
 #: Replies may take so many times longer than at the last passing step before all users are busy.
 HEADROOM: Final = 4
@@ -19,8 +19,8 @@ HEADROOM: Final = 4
 _QUEUED_SHARE: Final = 0.25
 
 
-class Users:
-    def __init__(self, plan: Plan, goal: Goal, steps: Sequence[Step]) -> None:
+class UserEstimate:
+    def __init__(self, plan: Plan, goal: Goal, steps: Sequence[CapacityStep]) -> None:
         self._goal, self._steps, self._fewest = goal, steps, plan.load.users
         depth = str(plan_option(plan, "depth"))
         self._depth = max(1, int(depth)) if depth.isdecimal() else 1
@@ -41,7 +41,7 @@ class Users:
         busy_s = max(busy_s, 2 * known.task_s + busy_s - 2 * service_s if known is not None else 0.0) / self._depth
         return min(self._goal.max_users, max(self._fewest, math.ceil(level * max(busy_s, self._needed, self._trying))))
 
-    def raise_after(self, step: Step) -> bool:
+    def raise_after(self, step: CapacityStep) -> bool:
         """Whether to repeat the step with more users. Pass both steps to `compare` afterwards."""
         has_room = step.users < self._goal.max_users and not step.lacks_rows
         if not (self._more_may_help and self._has_waited(step) and has_room):
@@ -49,13 +49,13 @@ class Users:
         self._trying = HEADROOM * step.users / step.level
         return True
 
-    def compare(self, fewer: Step, more: Step) -> None:
+    def compare(self, fewer: CapacityStep, more: CapacityStep) -> None:
         self._more_may_help = more.passed or more.throughput_per_s > 1.1 * fewer.throughput_per_s
         if self._more_may_help or (fewer.doubt and not more.doubt):
             fewer.doubt, self._needed = "too few users; repeated with more", self._trying
         self._trying = 0.0
 
-    def blame(self, step: Step) -> None:
+    def blame(self, step: CapacityStep) -> None:
         """Mark a step whose backlog was in the generator while the system had none."""
         is_queued = (
             step.queued_s * (step.requests_per_s or step.throughput_per_s) >= _QUEUED_SHARE * step.users * self._depth
@@ -68,7 +68,7 @@ class Users:
             step.generator = "could not send the requests in time"
             step.doubt = f"the load generator {step.generator}"
 
-    def _has_waited(self, step: Step) -> bool:
+    def _has_waited(self, step: CapacityStep) -> bool:
         """Whether overload showed as time before sending, while the system's own time was within the limit."""
         if not self._goal.by_rate or step.estimate is None or not step.service_s:
             return False

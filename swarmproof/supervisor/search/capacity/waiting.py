@@ -8,7 +8,7 @@ from swarmproof.report.contents import Contents
 from swarmproof.report.hops.waiting import WaitingPlace, WaitingQuestion
 from swarmproof.report.topics.waiting import load_period, time_and_share, waiting_or_problem, waiting_with_state
 from swarmproof.supervisor.search.capacity.goal import Goal
-from swarmproof.supervisor.search.capacity.window import Window
+from swarmproof.supervisor.search.capacity.window import MeasuredWindow
 
 #: Without a missed time limit, a request has waited if it took this multiple of the p99 of a step that passed.
 _SLOWER: Final = 2
@@ -16,7 +16,9 @@ _SLOWER: Final = 2
 _LEAST_WAIT_S: Final = 0.2
 
 
-def waiting_in(contents: Contents, window: Window, goal: Goal, usual_p99_s: float | None) -> WaitingPlace | None:
+def waiting_in(
+    contents: Contents, window: MeasuredWindow, goal: Goal, usual_p99_s: float | None
+) -> WaitingPlace | None:
     """`usual_p99_s` is the lowest of the steps that have passed. Return None if the run has no record of its hops.
 
     A service that is always slow is not the limit, so calls count only beyond a time limit or their usual time.
@@ -29,7 +31,7 @@ def waiting_in(contents: Contents, window: Window, goal: Goal, usual_p99_s: floa
     return waiting_or_problem(partial(waiting_with_state, contents, contents.hops, question))
 
 
-def _missed_time_limit(window: Window, goal: Goal) -> tuple[float, float] | None:
+def _missed_time_limit(window: MeasuredWindow, goal: Goal) -> tuple[float, float] | None:
     missed = (one for limit in goal.latency_limits for one, value in window.figures(limit) if not one.holds(value))
     for limit in missed:
         if samples := window.samples(limit):
@@ -37,7 +39,7 @@ def _missed_time_limit(window: Window, goal: Goal) -> tuple[float, float] | None
     return None
 
 
-def _unusual_time_s(window: Window, usual_p99_s: float | None) -> float | None:
+def _unusual_time_s(window: MeasuredWindow, usual_p99_s: float | None) -> float | None:
     """Return None if the step's times rise and the usual ones are not known."""
     if usual_p99_s is None:
         if window.growth() or not window.times().total:

@@ -56,7 +56,7 @@ class _FailureLimits(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Window:
+class MeasuredWindow:
     """The monotonic seconds [start, end) give the throughput. Latencies count until `until`, which may be later."""
 
     store: LatencyStore

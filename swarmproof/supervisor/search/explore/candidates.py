@@ -28,7 +28,7 @@ _why_no_disks = functools.cache(disk.why_unavailable)
 
 
 @dataclass(frozen=True)
-class Candidate:
+class FaultCandidate:
     """One fault on one service, without its times. `label` leaves out the service's name where it can."""
 
     service: str
@@ -48,7 +48,7 @@ class Candidate:
         return self.label in ("kill leader", "pause leader", "partition leader")
 
 
-def candidates_of(plan: Plan, parents: Set[str], *, all_faults: bool) -> list[Candidate]:
+def candidates_of(plan: Plan, parents: Set[str], *, all_faults: bool) -> list[FaultCandidate]:
     """By recipe, then by service with clusters first. `parents`: the processes that were seen to have children."""
     plan = plan.model_copy(update={"fault": []})
     tables = sorted(services_of(plan), key=lambda table: not table.cluster_size)
@@ -66,17 +66,19 @@ def candidates_of(plan: Plan, parents: Set[str], *, all_faults: bool) -> list[Ca
     return found
 
 
-def with_triggers(candidates: Sequence[Candidate], *, has_rate: bool = False, excluded: str = "") -> list[Candidate]:
+def with_triggers(
+    candidates: Sequence[FaultCandidate], *, has_rate: bool = False, excluded: str = ""
+) -> list[FaultCandidate]:
     """Add a pause of each service and a spike, both at a fixed rate, after the first kills and pauses of leaders.
 
     If the plan `has_rate`, its ordinary pauses are those triggers.
     """
-    pauses: dict[str, Candidate] = {}
+    pauses: dict[str, FaultCandidate] = {}
     for candidate in candidates:
         if candidate.spec.kind == "pause" and not candidate.excluded:
             pauses.setdefault(candidate.service, candidate)
     spec = parse_fault(f"{SPIKE} factor={SPIKE_FACTOR} @0s for 1s")
-    added = [Candidate(spec.target, spec.what, spec, Hold.FAILOVER)]
+    added = [FaultCandidate(spec.target, spec.what, spec, Hold.FAILOVER)]
     if has_rate:
         candidates = [replace(candidate, is_trigger=candidate in pauses.values()) for candidate in candidates]
     else:
@@ -155,7 +157,7 @@ def _filled(template: str, words: Mapping[str, Sequence[str]]) -> Iterator[str]:
         yield from (template.format_map(first | {keys[-1]: last}) for last in words[keys[-1]])
 
 
-def _candidate(plan: Plan, table: TargetTable, text: str, recipe: Recipe) -> Candidate | None:
+def _candidate(plan: Plan, table: TargetTable, text: str, recipe: Recipe) -> FaultCandidate | None:
     """None if the service has no such thing as the fault acts on."""
     name = table.name or table.kind
     try:
@@ -172,4 +174,4 @@ def _candidate(plan: Plan, table: TargetTable, text: str, recipe: Recipe) -> Can
     else:
         why = why_impossible(plan, [spec])
     label = text.replace(f" of {name}", "") + (", restarted at once" if recipe.hold is Hold.BRIEF else "")
-    return Candidate(name, label, spec, recipe.hold, len(table.names_among(plan.target)), why)
+    return FaultCandidate(name, label, spec, recipe.hold, len(table.names_among(plan.target)), why)

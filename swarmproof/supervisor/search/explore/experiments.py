@@ -8,15 +8,15 @@ from enum import Enum
 from typing import Final
 
 from swarmproof.core.exit_codes import EXIT_INVALID
-from swarmproof.supervisor.search.explore.candidates import AT_FIXED_RATE, Candidate
+from swarmproof.supervisor.search.explore.candidates import AT_FIXED_RATE, FaultCandidate
 from swarmproof.supervisor.search.explore.recipes import OVERLAPS, SEQUENCES
-from swarmproof.supervisor.search.trial import Trial, worst_of
+from swarmproof.supervisor.search.trial import SeriesTrial, worst_of
 
 #: Of each service, so many of the most revealing faults are combined with those of the others.
 _CROSSED_FAULTS: Final = 2
 
 
-class Order(Enum):
+class PairTiming(Enum):
     """When the second fault is injected, and the word for that."""
 
     AFTER = "then"
@@ -25,9 +25,9 @@ class Order(Enum):
 
 @dataclass(eq=False)
 class Experiment:
-    faults: tuple[Candidate, ...]
-    order: Order = Order.AFTER
-    trials: list[Trial] = field(default_factory=list)
+    faults: tuple[FaultCandidate, ...]
+    order: PairTiming = PairTiming.AFTER
+    trials: list[SeriesTrial] = field(default_factory=list)
     #: The numbers of the runs that ended too early for a verdict, as a longer one has shown.
     repeated: set[int] = field(default_factory=set)
     #: Whether its runs replace the plan's users with fixed rates.
@@ -46,7 +46,7 @@ class Experiment:
         return f", {self.order.value} ".join(fault.label for fault in self.faults)
 
     @property
-    def worst(self) -> Trial:
+    def worst(self) -> SeriesTrial:
         """The run that the table shows."""
         worst = worst_of(one for one in self.trials if one.number not in self.repeated)
         assert worst is not None
@@ -57,20 +57,20 @@ class Experiment:
         return any(trial.exit_code == EXIT_INVALID for trial in self.trials)
 
 
-def combinations_of(candidates: Sequence[Candidate]) -> list[Experiment]:
+def combinations_of(candidates: Sequence[FaultCandidate]) -> list[Experiment]:
     """Two faults on one cluster, and faults on two services at once, in turns."""
     services = list(dict.fromkeys(one.service for one in candidates))
     by_name = {(one.service, one.label): one for one in candidates}
     within = [
         Experiment((by_name[service, first], by_name[service, second]), order)
-        for pairs, order in ((SEQUENCES, Order.AFTER), (OVERLAPS, Order.DURING))
+        for pairs, order in ((SEQUENCES, PairTiming.AFTER), (OVERLAPS, PairTiming.DURING))
         for first, second in pairs
         for service in services
         if (service, first) in by_name and (service, second) in by_name
     ]
     best = [[one for one in candidates if one.service == service][:_CROSSED_FAULTS] for service in services]
     across = [
-        Experiment((first[-1], second[rank]), Order.DURING)
+        Experiment((first[-1], second[rank]), PairTiming.DURING)
         for rank in range(_CROSSED_FAULTS)
         for first, second in itertools.combinations(best, 2)
         if rank < len(second)

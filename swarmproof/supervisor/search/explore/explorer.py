@@ -17,7 +17,7 @@ from swarmproof.report.topics.waiting import waiting_of
 from swarmproof.supervisor.plan.errors import PlanError
 from swarmproof.supervisor.search.explore.candidates import (
     AT_FIXED_RATE,
-    Candidate,
+    FaultCandidate,
     candidates_of,
     services_of,
     why_impossible,
@@ -27,8 +27,8 @@ from swarmproof.supervisor.search.explore.experiments import Experiment, combina
 from swarmproof.supervisor.search.explore.fixed_rate import FixedRates, fixed_rates, why_not_own
 from swarmproof.supervisor.search.explore.timing import LEAD_S, FaultTiming
 from swarmproof.supervisor.search.harness_errors import HarnessError
-from swarmproof.supervisor.search.series import Series
-from swarmproof.supervisor.search.trial import Trial
+from swarmproof.supervisor.search.series import RunSeries
+from swarmproof.supervisor.search.trial import SeriesTrial
 from swarmproof.supervisor.search.variants import BasePlan
 
 BASELINE_S: Final = 3 + LEAD_S
@@ -40,7 +40,7 @@ _SOUND: Final = (EXIT_VALID, EXIT_THRESHOLD)
 
 
 @dataclass(frozen=True)
-class Scope:
+class ExploreScope:
     all_faults: bool = False
     #: Names of services and kinds of fault; empty for all.
     services: Sequence[str] = ()
@@ -53,7 +53,7 @@ class _Done(Exception):
     pass
 
 
-def check_scope(base: BasePlan, scope: Scope) -> None:
+def check_scope(base: BasePlan, scope: ExploreScope) -> None:
     """Errors: PlanError if there is nothing to explore."""
     names = [table.name or table.kind for table in services_of(base.plan)]
     if not names:
@@ -74,7 +74,7 @@ def check_scope(base: BasePlan, scope: Scope) -> None:
             raise PlanError(f"--kind {kind}: {why}")
 
 
-def _in_scope(candidates: Sequence[Candidate], scope: Scope) -> list[Candidate]:
+def _in_scope(candidates: Sequence[FaultCandidate], scope: ExploreScope) -> list[FaultCandidate]:
     return [
         one
         for one in candidates
@@ -83,7 +83,7 @@ def _in_scope(candidates: Sequence[Candidate], scope: Scope) -> list[Candidate]:
 
 
 class Explorer:
-    def __init__(self, series: Series, scope: Scope) -> None:
+    def __init__(self, series: RunSeries, scope: ExploreScope) -> None:
         self._series, self._base, self._scope = series, series.base, scope
         self._rng = random.Random(f"{self._base.plan.seed}/explore")
         self._timing = FaultTiming(self._base.ramp_up_s)
@@ -124,7 +124,7 @@ class Explorer:
             return
 
     @property
-    def shortest_trigger(self) -> tuple[float, Trial] | None:
+    def shortest_trigger(self) -> tuple[float, SeriesTrial] | None:
         """The duration and the run of the shortest trigger that caused a violation."""
         failed = [
             (experiment.durations_s[trial.number], trial)
@@ -222,11 +222,11 @@ class Explorer:
 
     def _attempt(
         self, experiment: Experiment, scale: float = 1.0, delay_s: float = 0.0
-    ) -> tuple[Trial, list[FaultSpec]]:
+    ) -> tuple[SeriesTrial, list[FaultSpec]]:
         specs = self._timing.faults(experiment, scale=scale, delay_s=delay_s)
         return self._run(experiment, specs), specs
 
-    def _run(self, experiment: Experiment, specs: Sequence[FaultSpec], run_time_s: int | None = None) -> Trial:
+    def _run(self, experiment: Experiment, specs: Sequence[FaultSpec], run_time_s: int | None = None) -> SeriesTrial:
         series, scope = self._series, self._scope
         has_found = scope.fail_fast and any(trial.exit_code == EXIT_INVALID for trial in series.trials)
         if has_found or len(series.trials) == scope.max_runs:
@@ -250,7 +250,7 @@ class Explorer:
         return ((self._scope.max_runs or 0) - len(trials)) * each_s
 
 
-def _latency_of(trial: Trial) -> LatencyStore:
+def _latency_of(trial: SeriesTrial) -> LatencyStore:
     """Errors: HarnessError. Without these records, the search would leave out the faults that need a fixed rate."""
     try:
         latency = LatencyLoader().load(RunDirectory(trial.directory))

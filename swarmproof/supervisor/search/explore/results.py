@@ -10,26 +10,26 @@ from swarmproof.report.numbers import some
 from swarmproof.report.result import headline_of
 from swarmproof.supervisor.search.explore.experiments import Experiment
 from swarmproof.supervisor.search.explore.explorer import Explorer
-from swarmproof.supervisor.search.series import Series
+from swarmproof.supervisor.search.series import RunSeries
 from swarmproof.supervisor.search.summary import (
     COST_COLUMNS,
     NOT_CHECKED,
-    Published,
-    Row,
-    Summary,
+    PublishedTexts,
+    SeriesSummary,
+    TrialRow,
     cost_cells,
     published_reasons,
     reasons_of,
     shown_path,
 )
-from swarmproof.supervisor.search.trial import SEVERITY, Trial, worst_code, worst_of
+from swarmproof.supervisor.search.trial import SEVERITY, SeriesTrial, worst_code, worst_of
 from swarmproof.supervisor.search.waiting import waiting_cell, waiting_json
 
 _UNSELECTED = "not selected by --service or --kind"
 _STOPS = {"budget": "the time budget ended", "running": "not yet", "error": "a harness error stopped the search"}
 
 
-def summary_of(explorer: Explorer, series: Series) -> Summary:
+def summary_of(explorer: Explorer, series: RunSeries) -> SeriesSummary:
     plan = series.base.plan
     tried = [one for one in (*explorer.singles, *explorer.combinations) if one.trials]
     services = list(dict.fromkeys(one.service for one in tried))
@@ -43,12 +43,14 @@ def summary_of(explorer: Explorer, series: Series) -> Summary:
     has_waiting = any(waiting_cell(one.worst.waiting) for one in shown)
     facts = [*_facts(series, shown, len(untried)), *_trigger_facts(explorer)]
     not_tried = "Not tried", _grouped(untried)
-    return Summary(
+    return SeriesSummary(
         f"Explore: {plan.title or series.base.name}",
         headline_of(code)[0],
         _lead(explorer, tried),
         code,
-        Published(_lead(explorer, tried, is_published=True), [*facts], [published_reasons(series.trials), not_tried]),
+        PublishedTexts(
+            _lead(explorer, tried, is_published=True), [*facts], [published_reasons(series.trials), not_tried]
+        ),
         facts=facts,
         columns=("service", "fault", "verdict", "runs", *COST_COLUMNS, *["waiting at"] * has_waiting),
         rows=[_row(one, has_waiting=has_waiting) for one in shown],
@@ -64,7 +66,7 @@ def summary_of(explorer: Explorer, series: Series) -> Summary:
 
 
 def _lead(explorer: Explorer, tried: list[Experiment], *, is_published: bool = False) -> str:
-    def reason(trial: Trial) -> str:
+    def reason(trial: SeriesTrial) -> str:
         return trial.published_reason if is_published else trial.reason
 
     if not explorer.baseline.trials:
@@ -85,7 +87,7 @@ def _lead(explorer: Explorer, tried: list[Experiment], *, is_published: bool = F
     return f"{len(invalid)} of {some(len(tried), 'fault')} caused a violation; first {first.worst.label}: {violation}"
 
 
-def _facts(series: Series, shown: list[Experiment], untried: int) -> Iterator[tuple[str, str]]:
+def _facts(series: RunSeries, shown: list[Experiment], untried: int) -> Iterator[tuple[str, str]]:
     trials = [trial for trial in series.trials if trial.counts]
     counts = {code: sum(trial.exit_code == code for trial in trials) for code in SEVERITY}
     if trials:
@@ -120,12 +122,12 @@ def _trigger_json(explorer: Explorer) -> dict[str, Any] | None:
     return {"label": trial.label, "duration_s": duration_s, "run": trial.number, "plan_file": plan_file}
 
 
-def _row(experiment: Experiment, *, has_waiting: bool) -> Row:
+def _row(experiment: Experiment, *, has_waiting: bool) -> TrialRow:
     worst, total = experiment.worst, len(experiment.trials)
     same = sum(trial.exit_code == worst.exit_code for trial in experiment.trials)
     cells = [experiment.service or NOT_CHECKED, experiment.label or "none", worst.headline, f"{same} of {total}"]
     waiting = [waiting_cell(worst.waiting) or NOT_CHECKED] if has_waiting else []
-    return Row([*cells, *cost_cells(worst), *waiting], worst, worst.colour)
+    return TrialRow([*cells, *cost_cells(worst), *waiting], worst, worst.colour)
 
 
 def _row_json(experiment: Experiment) -> dict[str, Any]:
@@ -138,7 +140,7 @@ def _row_json(experiment: Experiment) -> dict[str, Any]:
     }
 
 
-def _untried(explorer: Explorer, series: Series) -> Iterator[dict[str, str]]:
+def _untried(explorer: Explorer, series: RunSeries) -> Iterator[dict[str, str]]:
     if explorer.baseline.trials and not explorer.is_baseline_sound:
         stop = "the run without faults did not pass"
     else:

@@ -6,9 +6,9 @@ from typing import Final
 
 from swarmproof.faults.recipes import Hold
 from swarmproof.faults.schedule import FaultSpec
-from swarmproof.supervisor.search.explore.candidates import Candidate
-from swarmproof.supervisor.search.explore.experiments import Experiment, Order
-from swarmproof.supervisor.search.trial import Trial
+from swarmproof.supervisor.search.explore.candidates import FaultCandidate
+from swarmproof.supervisor.search.explore.experiments import Experiment, PairTiming
+from swarmproof.supervisor.search.trial import SeriesTrial
 
 #: Load before the first fault: users connect, and ledgers prove their readers.
 LEAD_S: Final = 3.0
@@ -24,7 +24,7 @@ _GAP_S: Final = 1.0
 
 
 @dataclass
-class _Service:
+class _ServiceTimes:
     failover_s: float | None = None
     hold_s: float = FIRST_HOLD_S
     #: Even the longest hold caused no election.
@@ -36,21 +36,21 @@ class FaultTiming:
 
     def __init__(self, ramp_up_s: float) -> None:
         self._first_s = ramp_up_s + LEAD_S
-        self._services: dict[str, _Service] = defaultdict(_Service)
+        self._services: dict[str, _ServiceTimes] = defaultdict(_ServiceTimes)
 
     def faults(self, experiment: Experiment, *, scale: float = 1.0, delay_s: float = 0.0) -> list[FaultSpec]:
         """Return its faults with their times. `scale` multiplies durations."""
         specs: list[FaultSpec] = []
         at_s = self._first_s + delay_s
         holds = [self._hold_s(fault, scale) for fault in experiment.faults]
-        if experiment.order is Order.DURING:
+        if experiment.order is PairTiming.DURING:
             holds[0] = max(holds[0] or 0, _GAP_S + (holds[1] or 0))
         for fault, hold_s in zip(experiment.faults, holds, strict=True):
             specs.append(replace(fault.spec, at_s=round(at_s, 2), heal_after_s=hold_s))
-            at_s += _GAP_S if experiment.order is Order.DURING else (hold_s or 0) + _GAP_S
+            at_s += _GAP_S if experiment.order is PairTiming.DURING else (hold_s or 0) + _GAP_S
         return specs
 
-    def learn_failover(self, fault: Candidate, hold_s: float | None, trial: Trial) -> bool:
+    def learn_failover(self, fault: FaultCandidate, hold_s: float | None, trial: SeriesTrial) -> bool:
         """Of a run with one fault. Returns whether to repeat it, since it was too short for a failover."""
         if trial.result is None or not trial.result.outages or hold_s is None:
             return False
@@ -68,7 +68,7 @@ class FaultTiming:
         service.hold_s = min(MAX_HOLD_S, 3 * hold_s)
         return True
 
-    def _hold_s(self, fault: Candidate, scale: float) -> float | None:
+    def _hold_s(self, fault: FaultCandidate, scale: float) -> float | None:
         if fault.hold is Hold.NONE:
             return None
         hold_s = BRIEF_HOLD_S if fault.hold is Hold.BRIEF else self._services[fault.service].hold_s

@@ -19,7 +19,7 @@ MIN_HOLD_S: Final = 0.2
 
 
 @dataclass(frozen=True)
-class Case:
+class ShrinkCase:
     """`faults` are single injections, by time. Without `run_time_s`, the load ends by itself after them."""
 
     faults: tuple[FaultSpec, ...]
@@ -66,7 +66,7 @@ class Reductions:
     tail_s: float = 2.5
     spawn_rate: float | None = None
 
-    def packed(self, case: Case, faults: Sequence[FaultSpec], slack: float = 1.0) -> Case:
+    def packed(self, case: ShrinkCase, faults: Sequence[FaultSpec], slack: float = 1.0) -> ShrinkCase:
         """These faults, as early as possible and without idle time; `slack` multiplies the times that remain."""
         lead_s = slack * LEAD_S + (max(0.0, case.users / self.spawn_rate - 1) if self.spawn_rate else 0)
         moved: list[FaultSpec] = []
@@ -77,10 +77,10 @@ class Reductions:
             moved.append(replace(fault, at_s=round(_at(fault) - shift_s, 1)))
             busy_until_s = max(busy_until_s, fault.end_s)
         if moved:
-            return Case(tuple(moved), case.users, None)
-        return Case((), case.users, max(MIN_RUN_S, min(case.planned_s, math.ceil(lead_s + 2 * (slack - 1)))))
+            return ShrinkCase(tuple(moved), case.users, None)
+        return ShrinkCase((), case.users, max(MIN_RUN_S, min(case.planned_s, math.ceil(lead_s + 2 * (slack - 1)))))
 
-    def fewer_faults(self, case: Case, suspect: FaultSpec | None, slack: float) -> Iterator[Case]:
+    def fewer_faults(self, case: ShrinkCase, suspect: FaultSpec | None, slack: float) -> Iterator[ShrinkCase]:
         """Delta debugging: single parts, then everything but a part, with ever smaller parts."""
         faults = case.faults
         subsets: list[tuple[FaultSpec, ...]] = [(one,) for one in faults if one == suspect and len(faults) > 1]
@@ -92,13 +92,13 @@ class Reductions:
             subsets += [faults[:at] + faults[at + size :] for at in starts]
         return (self.packed(case, subset, slack) for subset in dict.fromkeys(subsets))
 
-    def shorter(self, case: Case) -> Iterator[Case]:
+    def shorter(self, case: ShrinkCase) -> Iterator[ShrinkCase]:
         yield from (self.packed(case, case.faults, slack) for slack in (1, 2, 4))
         last_s = _end(case.faults) + self.tail_s if case.faults else MIN_RUN_S
         if case.run_time_s and case.run_time_s > last_s + 4:  # the violation may need a long load
             yield replace(case, run_time_s=math.ceil((case.run_time_s + last_s) / 2))
 
-    def briefer_faults(self, case: Case) -> Iterator[Case]:
+    def briefer_faults(self, case: ShrinkCase) -> Iterator[ShrinkCase]:
         """Only where that shortens the run."""
         for factor in (0.25, 0.6):
             faults = tuple(
@@ -112,13 +112,13 @@ class Reductions:
             )
             saved_s = math.floor(_end(case.faults) - _end(faults))
             if saved_s >= 1:
-                yield Case(faults, case.users, case.run_time_s and max(MIN_RUN_S, case.run_time_s - saved_s))
+                yield ShrinkCase(faults, case.users, case.run_time_s and max(MIN_RUN_S, case.run_time_s - saved_s))
 
-    def fewer_users(self, case: Case) -> Iterator[Case]:
+    def fewer_users(self, case: ShrinkCase) -> Iterator[ShrinkCase]:
         counts = dict.fromkeys(math.ceil(case.users / divisor) for divisor in (10, 4, 2))
         return (replace(case, users=users) for users in counts if users < case.users)
 
-    def repeated(self, case: Case, times: int) -> Case | None:
+    def repeated(self, case: ShrinkCase, times: int) -> ShrinkCase | None:
         """Its faults several times over, which makes a violation that depends on timing more likely."""
         if not case.faults or any(
             one.heal_after_s is None or not CATALOGUE[one.kind].hits_members or one.version for one in case.faults
@@ -128,7 +128,9 @@ class Reductions:
         faults = [
             replace(one, at_s=round(_at(one) + turn * period_s, 1)) for turn in range(times) for one in case.faults
         ]
-        return Case(tuple(faults), case.users, case.run_time_s and math.ceil(case.run_time_s + (times - 1) * period_s))
+        return ShrinkCase(
+            tuple(faults), case.users, case.run_time_s and math.ceil(case.run_time_s + (times - 1) * period_s)
+        )
 
 
 def _least_hold_s(fault: FaultSpec) -> float:

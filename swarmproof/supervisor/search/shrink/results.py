@@ -20,20 +20,20 @@ from swarmproof.supervisor.plan.errors import PlanError
 from swarmproof.supervisor.plan.redacted import format_without_secrets
 from swarmproof.supervisor.search.harness_errors import HarnessError
 from swarmproof.supervisor.search.intervals import confidence_interval, share_text
-from swarmproof.supervisor.search.series import Series, Settings
-from swarmproof.supervisor.search.shrink.cases import Case, Reductions
+from swarmproof.supervisor.search.series import RunSeries, SeriesSettings
+from swarmproof.supervisor.search.shrink.cases import Reductions, ShrinkCase
 from swarmproof.supervisor.search.shrink.finding import InvalidRun, read_finding
-from swarmproof.supervisor.search.shrink.shrinker import MEASURED_RUNS, WANTED_HITS, Shrinker, Tally
+from swarmproof.supervisor.search.shrink.shrinker import MEASURED_RUNS, WANTED_HITS, HitCount, Shrinker
 from swarmproof.supervisor.search.summary import (
     NOT_CHECKED,
-    Published,
-    Row,
-    Summary,
+    PublishedTexts,
+    SeriesSummary,
+    TrialRow,
     published_reasons,
     reasons_of,
     shown_path,
 )
-from swarmproof.supervisor.search.trial import Trial
+from swarmproof.supervisor.search.trial import SeriesTrial
 from swarmproof.supervisor.search.variants import Values
 from swarmproof.targets.runtime.errors import TargetError
 
@@ -44,7 +44,7 @@ _NOT_MEASURED: Final = "hit rate not measured"
 
 
 def shrink_run(
-    run: Path, plan_file: Path | None, write: Path | None, settings: Settings, *, private_logs: bool = False
+    run: Path, plan_file: Path | None, write: Path | None, settings: SeriesSettings, *, private_logs: bool = False
 ) -> int:
     """Returns the exit code. Errors: PlanError, RunDirectoryError, TargetError."""
     if write is not None and os.path.lexists(write):
@@ -55,20 +55,20 @@ def shrink_run(
     if private_logs:
         base = finding.base
         finding = replace(finding, base=replace(base, values=base.values | {"private_logs": True}))
-    shrinking = _Shrinking(finding, Series("shrink", finding.base, settings), write)
+    shrinking = _Shrinking(finding, RunSeries("shrink", finding.base, settings), write)
     return shrinking.conduct()
 
 
 class _Shrinking:
-    def __init__(self, finding: InvalidRun, series: Series, write: Path | None) -> None:
+    def __init__(self, finding: InvalidRun, series: RunSeries, write: Path | None) -> None:
         self._finding, self._series, self._write = finding, series, write
-        self._trials: dict[Case, list[Trial]] = defaultdict(list)
+        self._trials: dict[ShrinkCase, list[SeriesTrial]] = defaultdict(list)
         base = finding.base
         load = base.plan.load
         run_time_s = math.ceil(min(finding.run_time_s, load.run_time or math.inf))
         has_length = load.run_time or not finding.faults or not base.can_end_by_itself
         users = 0 if base.profile and not base.profile.common else load.users
-        self._original = Case(finding.faults, users, run_time_s if has_length else None)
+        self._original = ShrinkCase(finding.faults, users, run_time_s if has_length else None)
         suspect = None if finding.suspect is None else finding.faults[finding.suspect]
         reductions = Reductions(base.recovery_within_s + MIN_CLOSING_S, load.spawn_rate)
         self._shrinker = Shrinker(self._original, suspect, reductions, self._fails, self._affordable)
@@ -78,7 +78,7 @@ class _Shrinking:
         self._series.say(f"{self._finding.kind}, found with {self._original}")
         return self._series.conduct(self._shrinker.search, self._summary, self._original.faults)
 
-    def _fails(self, case: Case) -> bool:
+    def _fails(self, case: ShrinkCase) -> bool:
         series = self._series
         if not series.base.outlasts(case.faults):
             return False
@@ -94,33 +94,33 @@ class _Shrinking:
         series.say("     reproduced" if is_hit else f"     not reproduced ({trial.headline})")
         return is_hit
 
-    def _is_hit(self, trial: Trial) -> bool:
+    def _is_hit(self, trial: SeriesTrial) -> bool:
         return self._finding.kind in trial.violations
 
-    def _affordable(self, case: Case) -> float:
+    def _affordable(self, case: ShrinkCase) -> float:
         return self._series.left_s / self._series.cost_s(self._least_s(case))
 
-    def _least_s(self, case: Case) -> float:
+    def _least_s(self, case: ShrinkCase) -> float:
         base = self._finding.base
         return case.run_time_s or base.run_time_for(case.faults) or base.least_load_s(case.faults)
 
-    def _load_s(self, case: Case) -> int:
+    def _load_s(self, case: ShrinkCase) -> int:
         """For how long its load runs; as measured, if it ends by itself."""
         loads = [] if case.run_time_s else [trial.read_info().load for trial in self._trials.get(case, ())]
         lengths_s = [(load.end_ns - load.start_ns) / 1e9 for load in loads if load.start_ns and load.end_ns]
         return round(statistics.median(lengths_s or [self._least_s(case)]))
 
-    def _case_json(self, case: Case) -> dict[str, Any]:
+    def _case_json(self, case: ShrinkCase) -> dict[str, Any]:
         faults = [fault.describe() for fault in case.faults]
         return {"faults": faults, "users": case.users, "run_time_s": self._load_s(case)}
 
     def _remaining_s(self) -> float:
         shrinker = self._shrinker
-        case, tally = next(reversed(shrinker.measured.items()), (shrinker.adopted[-1], Tally()))
+        case, tally = next(reversed(shrinker.measured.items()), (shrinker.adopted[-1], HitCount()))
         searching = 0 if shrinker.measured else max(0, _SEARCH_RUNS - len(self._series.trials))
         return (searching + max(1, MEASURED_RUNS - tally.runs)) * self._series.cost_s(self._least_s(case))
 
-    def _values(self, case: Case) -> Values:
+    def _values(self, case: ShrinkCase) -> Values:
         base = self._finding.base
         values = base.variant(
             f"{base.name}, shrunk", case.faults, case.run_time_s, users=case.users or None, warm_up=None
@@ -128,7 +128,7 @@ class _Shrinking:
         values.pop("thresholds", None)  # they decide no violation, and one with `abort` would end a run early
         return values
 
-    def _summary(self) -> Summary:
+    def _summary(self) -> SeriesSummary:
         shrinker, kind = self._shrinker, self._finding.kind
         is_complete = self._series.ending == "finished"
         failed = [case for case, trials in self._trials.items() if any(map(self._is_hit, trials))]
@@ -136,7 +136,7 @@ class _Shrinking:
         best = (
             shrinker.best if shrinker.best in failed else min(failed, key=lambda one: one.size, default=shrinker.best)
         )
-        tally = shrinker.measured.get(best, Tally())
+        tally = shrinker.measured.get(best, HitCount())
         is_refuted = not failed and is_complete and not shrinker.lacked_time
         rate = f"{tally.hits} of {tally.runs} runs, {self._load_s(best)} s each"
         files, problems = ([], []) if is_refuted else self._write_plans(best, rate if tally.runs else _NOT_MEASURED)
@@ -160,12 +160,12 @@ class _Shrinking:
         others = [trial for trial in self._series.trials if trial.counts and not self._is_hit(trial)]
         facts = [("before", str(self._original)), *(self._facts(best, tally, files[-1]) if files else ())]
         facts += [("error", problem) for problem in problems]
-        return Summary(
+        return SeriesSummary(
             f"Shrink: {self._finding.base.plan.title or self._finding.base.name}",
             headline,
             lead,
             EXIT_HARNESS if problems else EXIT_VALID if shrinker.is_reliable else EXIT_UNKNOWN,
-            Published(lead, [*facts], [("Runs with another outcome", published_reasons(others)[1])]),
+            PublishedTexts(lead, [*facts], [("Runs with another outcome", published_reasons(others)[1])]),
             facts=facts,
             columns=("plan", "faults", "failed in the search", "failed when measured"),
             rows=[self._row(case, trials) for case, trials in self._trials.items()],
@@ -182,7 +182,7 @@ class _Shrinking:
             },
         )
 
-    def _facts(self, best: Case, tally: Tally, file: Path) -> Iterator[tuple[str, str]]:
+    def _facts(self, best: ShrinkCase, tally: HitCount, file: Path) -> Iterator[tuple[str, str]]:
         yield from (("fault", fault.describe()) for fault in best.faults)
         if tally.runs:
             each_s = statistics.median(trial.wall_s for trial in self._trials[best])
@@ -195,15 +195,15 @@ class _Shrinking:
         if redact_data(self._values(best)) != self._values(best):
             yield "note", "secrets are written as *** in the plan; to run it without the original, use {env.NAME}"
 
-    def _row(self, case: Case, trials: list[Trial]) -> Row:
+    def _row(self, case: ShrinkCase, trials: list[SeriesTrial]) -> TrialRow:
         hits = list(filter(self._is_hit, trials))
         faults = [fault.describe() for fault in case.faults]
         shown = "; ".join(faults[:2]) + ("; ..." if len(faults) > 2 else "")
         tallies = (self._shrinker.screened.get(case), self._shrinker.measured.get(case))
         rates = [f"{one.hits} of {one.runs}" if one and one.runs else NOT_CHECKED for one in tallies]
-        return Row([str(case), shown or "none", *rates], (hits or trials)[0], "invalid" if hits else "valid")
+        return TrialRow([str(case), shown or "none", *rates], (hits or trials)[0], "invalid" if hits else "valid")
 
-    def _write_plans(self, case: Case, rate: str) -> tuple[list[Path], list[str]]:
+    def _write_plans(self, case: ShrinkCase, rate: str) -> tuple[list[Path], list[str]]:
         """In the series' folder as it goes, and to --write at the end. Returns the files written, and the errors."""
         base = self._finding.base
         seed = next((trial.seed for trial in self._trials.get(case, ()) if self._is_hit(trial)), base.plan.seed)

@@ -13,7 +13,7 @@ from functools import partial
 from typing import Final
 
 from swarmproof.faults.schedule import FaultSpec
-from swarmproof.supervisor.search.shrink.cases import Case, Reductions
+from swarmproof.supervisor.search.shrink.cases import Reductions, ShrinkCase
 
 IN_A_ROW: Final = 2
 MEASURED_RUNS: Final = 10
@@ -24,7 +24,7 @@ MAX_REPETITIONS: Final = 4
 
 
 @dataclass
-class Tally:
+class HitCount:
     hits: int = 0
     runs: int = 0
 
@@ -38,31 +38,31 @@ class Shrinker:
 
     def __init__(
         self,
-        original: Case,
+        original: ShrinkCase,
         suspect: FaultSpec | None,
         reductions: Reductions,
-        fails: Callable[[Case], bool],
-        affordable: Callable[[Case], float],
+        fails: Callable[[ShrinkCase], bool],
+        affordable: Callable[[ShrinkCase], float],
     ) -> None:
         self._original, self._suspect, self._reductions = original, suspect, reductions
         self._fails, self._affordable = fails, affordable
         #: The cases that were adopted, from the largest to the smallest.
         self.adopted = [original]
-        self.screened: dict[Case, Tally] = defaultdict(Tally)
+        self.screened: dict[ShrinkCase, HitCount] = defaultdict(HitCount)
         #: Runs that played no part in choosing the case, so their rate is an estimate for further runs.
-        self.measured: dict[Case, Tally] = {}
+        self.measured: dict[ShrinkCase, HitCount] = {}
         #: Whether smaller cases were left untried.
         self.lacked_time = False
         self._reserved_runs = MEASURED_RUNS
 
     @property
-    def best(self) -> Case:
+    def best(self) -> ShrinkCase:
         """The measured case with the most hits, or else the smallest that was adopted."""
         return max(self.measured, key=lambda case: self.measured[case].hits, default=self.adopted[-1])
 
     @property
     def is_reliable(self) -> bool:
-        tally = self.measured.get(self.best, Tally())
+        tally = self.measured.get(self.best, HitCount())
         return tally.hits >= WANTED_HITS and tally.runs == MEASURED_RUNS
 
     def search(self) -> None:
@@ -85,11 +85,11 @@ class Shrinker:
                 return
         self._measure(self.best, MEASURED_RUNS)
 
-    def _reduce(self, reduction: Callable[[Case], Iterable[Case]]) -> None:
+    def _reduce(self, reduction: Callable[[ShrinkCase], Iterable[ShrinkCase]]) -> None:
         while self._adopt_first(reduction(self.adopted[-1])):
             pass
 
-    def _adopt_first(self, cases: Iterable[Case]) -> bool:
+    def _adopt_first(self, cases: Iterable[ShrinkCase]) -> bool:
         current = self.adopted[-1]
         for case in cases:
             if case.size >= current.size or case in self.screened:
@@ -104,7 +104,7 @@ class Shrinker:
                 return True
         return False
 
-    def _fallbacks(self, robust: Case) -> Iterator[Case]:
+    def _fallbacks(self, robust: ShrinkCase) -> Iterator[ShrinkCase]:
         """`robust`: the case before its faults were made briefer and its users fewer."""
         reductions, smallest = self._reductions, self.adopted[-1]
         if len(self.adopted) > 1:
@@ -118,8 +118,8 @@ class Shrinker:
             yield from [case for case in repeated if case.planned_s <= SHORT_RUN_S][-1:] or repeated[:1]
         yield from reversed(self.adopted)
 
-    def _measure(self, case: Case, allowed_misses: int) -> None:
-        tally = self.measured.get(case, Tally())
+    def _measure(self, case: ShrinkCase, allowed_misses: int) -> None:
+        tally = self.measured.get(case, HitCount())
         while tally.runs < MEASURED_RUNS and tally.runs - tally.hits <= allowed_misses:
             tally.add(self._fails(case))
             self.measured[case] = tally

@@ -34,7 +34,7 @@ def awaits_reply(client: InetSocket) -> bool:
 
 
 @dataclass(slots=True)
-class Connection:
+class ObservedConnection:
     """One connection, as far as it has been read."""
 
     caller: str

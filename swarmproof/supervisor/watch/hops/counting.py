@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.records.hops import HANDSHAKE_SEGMENTS, Hop, HopFigures, HopInstances, HopRow
 from swarmproof.records.run.traffic import LOAD
-from swarmproof.supervisor.watch.hops.connections import Connection, awaits_reply, is_in_step
+from swarmproof.supervisor.watch.hops.connections import ObservedConnection, awaits_reply, is_in_step
 from swarmproof.targets.runtime.sockets.socket_tables import ESTABLISHED, SYN_SENT, InetSocket, as_client
 
 #: A run with more is no longer a map.
@@ -27,7 +27,7 @@ _FASTCGI_END_BYTES: Final = 8
 _FAREWELL_BYTES: Final = 33
 
 
-class Route(NamedTuple):
+class HopRoute(NamedTuple):
     """The hop to which a connection belongs."""
 
     hop: Hop
@@ -51,7 +51,12 @@ class HopCounter:
         self._greetings: dict[str, list[int]] = defaultdict(list)
 
     def add_open(
-        self, route: Route, connection: Connection, client: InetSocket, server: InetSocket | None, now_ns: int
+        self,
+        route: HopRoute,
+        connection: ObservedConnection,
+        client: InetSocket,
+        server: InetSocket | None,
+        now_ns: int,
     ) -> None:
         """Add one of a reading's open connections. `server` is its other end, if that is on this machine."""
         if (figures := self._sums_of(route)) is None:
@@ -86,7 +91,7 @@ class HopCounter:
             self._count(figures, connection, is_waiting, 1)
         connection.previous, connection.was_waiting = client, is_waiting
 
-    def add_abandoned(self, route: Route, server: InetSocket) -> None:
+    def add_abandoned(self, route: HopRoute, server: InetSocket) -> None:
         """Add a connection of a reading that only the service still has open."""
         client = as_client(server)
         is_unread = not server.inode or server.unread_bytes > 1  # the caller's close counts as one byte
@@ -100,7 +105,7 @@ class HopCounter:
             sums.unread += is_unread and not _has_left_only_the_end(server)
             sums.unaccepted += not server.inode
 
-    def add_closed(self, route: Route, connection: Connection, client: InetSocket, weight: int) -> None:
+    def add_closed(self, route: HopRoute, connection: ObservedConnection, client: InetSocket, weight: int) -> None:
         """Add the final counters of either end. Only one connection in `weight` is reported."""
         if route.is_behind_link or (sums := self._sums_of(route)) is None:
             return
@@ -109,7 +114,7 @@ class HopCounter:
         self._learn_greeting(route.hop, connection, client)
         self._count(sums, connection, is_waiting, weight)
 
-    def add_unix(self, routes: Mapping[Route, HopFigures]) -> None:
+    def add_unix(self, routes: Mapping[HopRoute, HopFigures]) -> None:
         """Add a reading's connections through Unix sockets."""
         for route, figures in routes.items():
             if sums := self._sums_of(route):
@@ -141,7 +146,7 @@ class HopCounter:
         figures.opened_per_s = sums.opened_per_s / length_s
         return figures
 
-    def _sums_of(self, route: Route) -> HopFigures | None:
+    def _sums_of(self, route: HopRoute) -> HopFigures | None:
         if (parts := self._sums.get(route.hop)) is None:
             if len(self._sums) >= MAX_HOPS:
                 return None
@@ -153,7 +158,7 @@ class HopCounter:
         return sums
 
     @staticmethod
-    def _count(figures: HopFigures, connection: Connection, is_waiting: bool, weight: int) -> None:
+    def _count(figures: HopFigures, connection: ObservedConnection, is_waiting: bool, weight: int) -> None:
         calls, replies = connection.count(is_waiting)
         figures.calls_per_s += weight * calls
         figures.replies_per_s += weight * replies
@@ -161,7 +166,7 @@ class HopCounter:
         connection.is_counted = True
 
     def _compare(
-        self, hop: Hop, figures: HopFigures, connection: Connection, new: InetSocket, is_waiting: bool
+        self, hop: Hop, figures: HopFigures, connection: ObservedConnection, new: InetSocket, is_waiting: bool
     ) -> None:
         old = connection.previous
         if old is None or old.segments_out <= HANDSHAKE_SEGMENTS + 1:  # a handshake is not in step either
@@ -171,7 +176,7 @@ class HopCounter:
         figures.busy += 1
         figures.irregular += not is_in_step(sent, received, is_waiting - connection.was_waiting)
 
-    def _learn_greeting(self, hop: Hop, connection: Connection, new: InetSocket) -> None:
+    def _learn_greeting(self, hop: Hop, connection: ObservedConnection, new: InetSocket) -> None:
         """A new connection that seemed answered has got more without asking, so it had only got a greeting.
 
         With TLS 1.3, the session tickets follow the first call, and look like its reply.

@@ -19,7 +19,7 @@ _READ_BYTES: Final = 4096
 ACTIVE: Final = "active"
 
 
-class Session(NamedTuple):
+class PostgresSession(NamedTuple):
     """That of a PostgreSQL process."""
 
     #: As in pg_stat_activity.
@@ -29,31 +29,31 @@ class Session(NamedTuple):
     sleeps: int | None = None
 
 
-class Program(NamedTuple):
+class KnownProgram(NamedTuple):
     is_proxy: bool = False
-    session: Session | None = None
+    session: PostgresSession | None = None
     #: The most calls that it can be working on; None if that is not known.
     most_calls: int | None = None
     #: It leaves the end of a call unread while it works on that call.
     reads_late: bool = False
 
 
-def program_of(pid: int) -> Program | None:
+def program_of(pid: int) -> KnownProgram | None:
     """Return None if the process has ended."""
     if not (title := _read(pid, "cmdline")):
         return None
     if found := _POSTGRES_TITLE.match(title):
-        return Program(session=_session(pid, found[1].rstrip()))
+        return KnownProgram(session=_session(pid, found[1].rstrip()))
     if _REDIS_TITLE.match(title):
-        return Program(most_calls=0 if b"poll" in _read(pid, "wchan") else 1)
-    return Program(is_proxy=bool(_PROXY_TITLE.match(title)), reads_late=title.startswith(b"php-fpm"))
+        return KnownProgram(most_calls=0 if b"poll" in _read(pid, "wchan") else 1)
+    return KnownProgram(is_proxy=bool(_PROXY_TITLE.match(title)), reads_late=title.startswith(b"php-fpm"))
 
 
-def _session(pid: int, activity: bytes) -> Session:
+def _session(pid: int, activity: bytes) -> PostgresSession:
     if activity in _POSTGRES_IDLE:
-        return Session(activity.decode())
+        return PostgresSession(activity.decode())
     sleeps = _SLEEPS.search(_read(pid, "status"))
-    return Session(ACTIVE, activity.endswith(b" waiting"), int(sleeps[1]) if sleeps else None)
+    return PostgresSession(ACTIVE, activity.endswith(b" waiting"), int(sleeps[1]) if sleeps else None)
 
 
 def _read(pid: int, name: str) -> bytes:

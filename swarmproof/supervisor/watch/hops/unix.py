@@ -13,8 +13,8 @@ from typing import NamedTuple
 from swarmproof.core.units import NS_PER_MS
 from swarmproof.records.hops import HopFigures
 from swarmproof.records.store_activity import StoreActivity
-from swarmproof.supervisor.watch.hops.counting import Route
-from swarmproof.supervisor.watch.hops.programs import ACTIVE, Program, Session, program_of
+from swarmproof.supervisor.watch.hops.counting import HopRoute
+from swarmproof.supervisor.watch.hops.programs import ACTIVE, KnownProgram, PostgresSession, program_of
 from swarmproof.targets.runtime.sockets.socket_tables import LISTEN, UnixSocket
 
 #: By inode, the name and pid of the process that holds a socket.
@@ -22,13 +22,13 @@ Owners = Mapping[int, tuple[str, int] | None]
 
 
 class UnixReading(NamedTuple):
-    routes: Mapping[Route, HopFigures]
+    routes: Mapping[HopRoute, HopFigures]
     #: By service, what the titles of its PostgreSQL processes say.
     stores: Mapping[str, StoreActivity]
 
 
-class _Connection(NamedTuple):
-    route: Route
+class _UnixConnection(NamedTuple):
+    route: HopRoute
     #: The caller's socket; 0 if it has closed it.
     inode: int
     caller_pid: int
@@ -41,7 +41,7 @@ class UnixConnections:
     """`between` gives the route between two processes. Not thread-safe."""
 
     def __init__(
-        self, between: Callable[[str, str], Route | None], program: Callable[[int], Program | None] = program_of
+        self, between: Callable[[str, str], HopRoute | None], program: Callable[[int], KnownProgram | None] = program_of
     ) -> None:
         self._between, self._program = between, program
         #: By the caller's socket, what marks its unanswered call, and when that was first seen.
@@ -52,13 +52,13 @@ class UnixConnections:
         self._callers: dict[str, set[str]] = defaultdict(set)
 
     def read(self, sockets: Sequence[UnixSocket], owners: Owners, now_ns: int) -> UnixReading:
-        routes: dict[Route, HopFigures] = defaultdict(HopFigures)
-        sessions: dict[str, list[Session]] = defaultdict(list)
-        doubts: Counter[tuple[Route, int]] = Counter()
+        routes: dict[HopRoute, HopFigures] = defaultdict(HopFigures)
+        sessions: dict[str, list[PostgresSession]] = defaultdict(list)
+        doubts: Counter[tuple[HopRoute, int]] = Counter()
         earlier, self._calls, program = self._calls, {}, cache(self._program)
         were_open, self._open = self._open, set()
         for route, inode, caller_pid, service_pid, accepted in self._connections(sockets, owners):
-            if (service := program(service_pid) if accepted else Program()) is None:
+            if (service := program(service_pid) if accepted else KnownProgram()) is None:
                 continue
             if session := service.session:
                 sessions[route.hop.callee].append(session)
@@ -84,21 +84,21 @@ class UnixConnections:
             else:
                 doubts[route, service_pid] += 1
                 figures.unix_connections += 1
-                figures.proxied += (program(caller_pid) or Program()).is_proxy
+                figures.proxied += (program(caller_pid) or KnownProgram()).is_proxy
         used = {route.hop for route in routes}
         for route in self._to_instances(sockets, owners):
             if route.hop in used:  # an instance that answers between two readings is not one that is down
                 routes.setdefault(route, HopFigures())
         return UnixReading(routes, {name: _activity(found) for name, found in sessions.items()})
 
-    def _to_instances(self, sockets: Sequence[UnixSocket], owners: Owners) -> Iterator[Route]:
+    def _to_instances(self, sockets: Sequence[UnixSocket], owners: Owners) -> Iterator[HopRoute]:
         """Yield the routes from each known caller to each instance that listens."""
         members = {owner[0] for one in sockets if one.state == LISTEN and (owner := owners.get(one.inode))}
         for caller in set[str]().union(*self._callers.values()):
             routes = (self._between(caller, member) for member in members)
             yield from (route for route in routes if route and route.instances.callee)
 
-    def _connections(self, sockets: Sequence[UnixSocket], owners: Owners) -> Iterator[_Connection]:
+    def _connections(self, sockets: Sequence[UnixSocket], owners: Owners) -> Iterator[_UnixConnection]:
         listeners, between = {one.name for one in sockets if one.state == LISTEN}, cache(self._between)
         for one in sockets:
             if one.name not in listeners or (service := owners.get(one.inode)) is None:
@@ -111,10 +111,10 @@ class UnixConnections:
                 elif not inode and len(callers) == 1:  # a closed socket has no owner
                     caller = next(iter(callers)), 0
                 if caller and (route := between(caller[0], member)):
-                    yield _Connection(route, inode, caller[1], pid, accepted)
+                    yield _UnixConnection(route, inode, caller[1], pid, accepted)
 
 
-def _mark(accepted: UnixSocket | None, session: Session | None) -> object:
+def _mark(accepted: UnixSocket | None, session: PostgresSession | None) -> object:
     """Return what is equal in two readings only if they see the same call; None if nothing is.
 
     Equal unread bytes are not: a busy connection has them with each of its calls.
@@ -124,6 +124,6 @@ def _mark(accepted: UnixSocket | None, session: Session | None) -> object:
     return None if session is None else session.sleeps
 
 
-def _activity(sessions: Sequence[Session]) -> StoreActivity:
+def _activity(sessions: Sequence[PostgresSession]) -> StoreActivity:
     locks = sum(session.waits_for_lock for session in sessions)
     return StoreActivity(dict(Counter(session.state for session in sessions)), {"": locks} if locks else {})

@@ -14,8 +14,8 @@ from swarmproof.records.run.internal_errors import line_of
 from swarmproof.records.run.traffic import LOAD, UNIDENTIFIED, UNIX, Listener, host_and_port
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.store_activity import StoreActivity
-from swarmproof.supervisor.watch.hops.connections import Connection
-from swarmproof.supervisor.watch.hops.counting import HopCounter, Route
+from swarmproof.supervisor.watch.hops.connections import ObservedConnection
+from swarmproof.supervisor.watch.hops.counting import HopCounter, HopRoute
 from swarmproof.supervisor.watch.hops.stores import StorePoller
 from swarmproof.supervisor.watch.hops.unix import Owners, UnixConnections
 from swarmproof.targets.base import Target
@@ -36,7 +36,7 @@ _MAX_PAIRS: Final = 64
 _ACTIVITY_FRESH_S: Final = 2.0
 
 
-class Routes:
+class HopFinder:
     """Finds the hop of a connection, looking through the run's links."""
 
     def __init__(self, links: Sequence[LinkPlan], local_hosts: set[str]) -> None:
@@ -52,7 +52,7 @@ class Routes:
         self._by_address: dict[str, list[str]] = {}
         self._by_port: dict[str, list[str]] = {}
         self._others: set[str] = set()
-        self._known: dict[tuple[str, str], Route | None] = {}
+        self._known: dict[tuple[str, str], HopRoute | None] = {}
 
     def update(self, members: Sequence[Listener]) -> None:
         if members != self._members:
@@ -65,12 +65,12 @@ class Routes:
                     if not address.startswith(UNIX):
                         self._by_port.setdefault(host_and_port(address)[1], []).append(member.name)
 
-    def between(self, caller: str, member: str) -> Route | None:
+    def between(self, caller: str, member: str) -> HopRoute | None:
         """Return the route between two processes of the run; None within one service, or for the run's helpers."""
         source, callee = LOAD if caller == LOAD else self._targets.get(caller), self._targets.get(member)
         return self._route(Hop(source, callee), caller, member) if source and callee and source != callee else None
 
-    def to(self, caller: str, address: str) -> Route | None:
+    def to(self, caller: str, address: str) -> HopRoute | None:
         """`caller` is a member, `LOAD`, `UNIDENTIFIED`, or any other name for the run's helpers."""
         try:
             return self._known[caller, address]
@@ -80,7 +80,7 @@ class Routes:
                 self._known[caller, address] = route
             return route
 
-    def _find(self, caller: str, address: str) -> Route | None:
+    def _find(self, caller: str, address: str) -> HopRoute | None:
         host, port = host_and_port(address)
         is_local = leads_to_loopback(host) or host in self._local_hosts
         listeners = self._by_address.get(address) or (self._by_port.get(port) if is_local else None) or [""]
@@ -96,10 +96,10 @@ class Routes:
             self._others.add(callee := address)
         return self._route(Hop(source, callee), caller, member) if callee not in (None, source) else None
 
-    def _route(self, hop: Hop, caller: str, member: str, is_behind_link: bool = False) -> Route:
+    def _route(self, hop: Hop, caller: str, member: str, is_behind_link: bool = False) -> HopRoute:
         callers, callees = self._sizes[hop.caller] or 1, self._sizes[hop.callee] or 1
         instances = HopInstances(caller if callers > 1 else "", member if callees > 1 else "")
-        return Route(hop, is_behind_link, instances if callers * callees <= _MAX_PAIRS else HopInstances())
+        return HopRoute(hop, is_behind_link, instances if callers * callees <= _MAX_PAIRS else HopInstances())
 
 
 def why_failed(error: Exception) -> str:
@@ -125,12 +125,12 @@ class HopWatch:
         if self._layout is None or self._problem:
             return
         with self._guard():
-            self._routes = Routes(links, local_hosts)
+            self._routes = HopFinder(links, local_hosts)
             self._unix = UnixConnections(self._routes.between)
             self._stores = StorePoller(self._targets, self.note_activity)
             self._counter = HopCounter(time.monotonic_ns())
 
-    def add_closed(self, closed: Sequence[tuple[Connection, InetSocket, int]]) -> None:
+    def add_closed(self, closed: Sequence[tuple[ObservedConnection, InetSocket, int]]) -> None:
         """Add connections that have ended, each with the client's view of it and the number that it represents."""
         if not closed or (counter := self._counter) is None:
             return
@@ -142,7 +142,7 @@ class HopWatch:
     def add_reading(
         self,
         members: Sequence[Listener],
-        clients: Iterable[tuple[Connection, InetSocket]],
+        clients: Iterable[tuple[ObservedConnection, InetSocket]],
         sockets: Mapping[tuple[bytes, int, bytes, int], InetSocket],
         abandoned: Iterable[tuple[str, str, InetSocket]],
         unix: Sequence[UnixSocket],

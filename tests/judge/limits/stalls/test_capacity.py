@@ -2,8 +2,8 @@
 
 import pytest
 
-from swarmproof.supervisor.search.capacity.finder import Finder
-from swarmproof.supervisor.search.capacity.results import Result
+from swarmproof.supervisor.search.capacity.finder import CapacityFinder
+from swarmproof.supervisor.search.capacity.results import CapacityResult
 from tests.supervisor.search.truth.runs import open_search, write_plan
 
 pytestmark = pytest.mark.extended
@@ -31,8 +31,8 @@ def test_a_step_is_repeated_if_its_stall_could_explain_the_miss(tmp_path, limit,
     marker = tmp_path / "stopped"
     plan = write_plan(tmp_path, SCRIPT.format(marker=str(marker)), {"front": "worker thread 0"})
     series, goal = open_search(plan, [limit], 10)
-    finder = Finder(series, goal)
-    series.conduct(lambda: finder.bracket.measure(20, False), lambda: Result(finder, series).summary(), ())
+    finder = CapacityFinder(series, goal)
+    series.conduct(lambda: finder.bracket.measure(20, False), lambda: CapacityResult(finder, series).summary(), ())
     first, last = finder.steps[0], finder.steps[-1]
     assert marker.exists()
     assert (first.has_stalled, last.passed) == (is_met, is_met), (first.reason, last.reason)
@@ -60,6 +60,6 @@ class Visitor(FastHttpUser):
 def test_a_step_that_only_lateness_fails_is_no_limit_of_the_server(tmp_path):
     plan = write_plan(tmp_path, STUTTERING, {"front": "worker thread 0"})
     series, goal = open_search(plan, ["p75 < 10ms"], 10)
-    finder = Finder(series, goal)
-    series.conduct(lambda: finder.bracket.measure(50, False), lambda: Result(finder, series).summary(), ())
+    finder = CapacityFinder(series, goal)
+    series.conduct(lambda: finder.bracket.measure(50, False), lambda: CapacityResult(finder, series).summary(), ())
     assert {(step.outcome, step.has_stalled) for step in finder.steps} == {("unknown", True)}

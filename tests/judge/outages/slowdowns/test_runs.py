@@ -6,7 +6,7 @@ import sys
 import pytest
 
 from swarmproof.supervisor.search.summary import cost_cells
-from swarmproof.supervisor.search.trial import Trial
+from swarmproof.supervisor.search.trial import SeriesTrial
 from tests.support.real_runs import real_run
 
 SERVER = """\
@@ -70,5 +70,5 @@ def test_the_verdict_agrees_with_the_log(tmp_path, delay_s, workers) -> None:
     assert lasting_s == pytest.approx([true_s] * is_slow, abs=0.2)
     (outage,) = result.fields.outages
     assert (outage.not_recovered, outage.recovery_s is None) == (is_slow, is_slow)
-    trial = Trial(number=1, label="", seed=1, directory=tmp_path, result=result.fields)
+    trial = SeriesTrial(number=1, label="", seed=1, directory=tmp_path, result=result.fields)
     assert ("stays slow" in cost_cells(trial)[0]) == is_slow

@@ -6,8 +6,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from swarmproof.supervisor.plan.overrides import Overrides
-from swarmproof.supervisor.search.capacity.goal import Wishes, read_goal
-from swarmproof.supervisor.search.series import Series, Settings
+from swarmproof.supervisor.search.capacity.goal import CapacityOptions, read_goal
+from swarmproof.supervisor.search.series import RunSeries, SeriesSettings
 from swarmproof.supervisor.search.variants import BasePlan
 from tests.supervisor.search.truth import service
 
@@ -39,8 +39,8 @@ def write_plan(folder, locustfile, services, more=""):
 def open_search(plan, thresholds, max_users):
     """The series and the goal of `capacity`. A whole search takes minutes, so the tests make only one of its runs."""
     base = BasePlan.open(plan, Overrides())
-    goal = read_goal(base, Wishes(thresholds, [], None, None, None, max_users, "1s", "4s"))
-    return Series("capacity", base, Settings(Path(plan).with_name("runs"), quiet=True)), goal
+    goal = read_goal(base, CapacityOptions(thresholds, [], None, None, None, max_users, "1s", "4s"))
+    return RunSeries("capacity", base, SeriesSettings(Path(plan).with_name("runs"), quiet=True)), goal
 
 
 def data_of(run, name):

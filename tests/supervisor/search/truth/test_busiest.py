@@ -3,8 +3,8 @@
 import pytest
 
 from swarmproof.report.topics.services import service_series
-from swarmproof.supervisor.search.capacity.finder import Finder
-from swarmproof.supervisor.search.capacity.results import Result
+from swarmproof.supervisor.search.capacity.finder import CapacityFinder
+from swarmproof.supervisor.search.capacity.results import CapacityResult
 from swarmproof.supervisor.search.capacity.step import contents_of
 from tests.supervisor.search.truth.runs import VISITOR, log_of, open_search, start_cases, write_plan
 
@@ -30,9 +30,9 @@ def confirm(folder, case):
     locustfile = VISITOR + "        sum(range(2_000_000))\n" * (case == "generator")
     plan = write_plan(folder, locustfile, {"back": back, "front": f"worker {front} {{back.port}}"}, f"users = {USERS}")
     series, goal = open_search(plan, ["p95 < 5s"], USERS)
-    finder = Finder(series, goal)
+    finder = CapacityFinder(series, goal)
     step = finder.bracket.passing = finder.bracket.measure(RATE_PER_S, True)
-    return Result(finder, series).summary(), contents_of(step.trial)
+    return CapacityResult(finder, series).summary(), contents_of(step.trial)
 
 
 @pytest.fixture(scope="module")

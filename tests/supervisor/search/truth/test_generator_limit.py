@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from swarmproof.supervisor.search.capacity.finder import Finder
-from swarmproof.supervisor.search.capacity.results import Result
+from swarmproof.supervisor.search.capacity.finder import CapacityFinder
+from swarmproof.supervisor.search.capacity.results import CapacityResult
 from tests.supervisor.search.truth.runs import VISITOR, open_search, write_plan
 
 
@@ -13,10 +13,10 @@ from tests.supervisor.search.truth.runs import VISITOR, open_search, write_plan
 def test_only_a_saturated_step_at_the_final_level_counts(tmp_path):
     plan = write_plan(tmp_path, VISITOR, {"front": "worker thread 0"}, "users = 10")
     series, goal = open_search(plan, ["p95 < 5s"], 10)
-    finder = Finder(series, goal)
+    finder = CapacityFinder(series, goal)
     confirming = finder.bracket.passing = replace(finder.bracket.measure(5, True), generator="")
     for level, is_saturated in ((5, True), (2, False)):
         finder.steps[:] = replace(confirming, level=level, generator="used 99% of a core"), confirming
-        summary = Result(finder, series).summary()
+        summary = CapacityResult(finder, series).summary()
         assert summary.data["generator_saturated"] is is_saturated
         assert ("--workers" in dict(summary.facts).get("limit", "")) is is_saturated

@@ -2,8 +2,8 @@
 
 import pytest
 
-from swarmproof.supervisor.search.capacity.finder import Finder
-from swarmproof.supervisor.search.capacity.results import Result
+from swarmproof.supervisor.search.capacity.finder import CapacityFinder
+from swarmproof.supervisor.search.capacity.results import CapacityResult
 from tests.supervisor.search.truth.runs import log_of, open_search, write_plan
 
 RATE = 20
@@ -37,8 +37,8 @@ class Visitor(HttpUser):
 def test_tasks_that_send_nothing_or_never_end_confirm_no_step(tmp_path, is_empty, is_stuck, passes):
     plan = write_plan(tmp_path, SCRIPT.format(is_empty=is_empty, is_stuck=is_stuck), {"app": "queue absorbs 1000"})
     series, goal = open_search(plan, ["fail_ratio{task:Visitor.visit} < 5%"], 100)
-    finder = Finder(series, goal)
-    series.conduct(lambda: finder.bracket.measure(RATE, False), lambda: Result(finder, series).summary(), ())
+    finder = CapacityFinder(series, goal)
+    series.conduct(lambda: finder.bracket.measure(RATE, False), lambda: CapacityResult(finder, series).summary(), ())
     step = finder.steps[-1]
     served = sum("status" in line for line in log_of(step.trial.directory, "app"))
     assert (served > RATE * goal.hold_s) == (is_empty == "False")

@@ -2,8 +2,8 @@
 
 import pytest
 
-from swarmproof.supervisor.search.capacity.finder import Finder
-from swarmproof.supervisor.search.capacity.results import Result
+from swarmproof.supervisor.search.capacity.finder import CapacityFinder
+from swarmproof.supervisor.search.capacity.results import CapacityResult
 from tests.supervisor.search.orders import command
 from tests.supervisor.search.truth.runs import VISITOR, open_search, write_plan
 
@@ -21,14 +21,14 @@ def two_steps(folder, case):
     back, threshold, passing, failing, limit = CASES[case]
     services = {"back": back, "front": "worker thread 5 {back.port}"} if limit else {"back": back}
     series, goal = open_search(write_plan(folder, VISITOR, services), [threshold], 200)
-    finder = Finder(series, goal)
+    finder = CapacityFinder(series, goal)
 
     def search():
         finder.bracket.passing = finder.bracket.measure(passing, False)
         finder.bracket.failing = finder.bracket.measure(failing, False)
 
-    series.conduct(search, lambda: Result(finder, series).summary(), goal.faults)
-    return Result(finder, series).summary()
+    series.conduct(search, lambda: CapacityResult(finder, series).summary(), goal.faults)
+    return CapacityResult(finder, series).summary()
 
 
 @pytest.mark.parametrize("case", CASES)
