@@ -1,4 +1,4 @@
-"""Servers for a changed copy of the checkout."""
+"""Serves a handler for the tests of a changed main job."""
 
 import socketserver
 import threading

@@ -1,4 +1,4 @@
-"""Starts the supervisor on a plan with an application."""
+"""A testbed of commands, and the run of a plan that has them."""
 
 from pathlib import Path
 from typing import Any

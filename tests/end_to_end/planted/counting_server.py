@@ -1,4 +1,4 @@
-"""A server that counts its requests."""
+"""The path of a server that logs each request."""
 
 from tests.support.processes import ROOT
 

@@ -3,8 +3,6 @@
 import subprocess
 from pathlib import Path
 
-# --- TLS
-
 
 def make_certificate(directory: Path) -> tuple[Path, Path]:
     """A test CA and a server certificate of it for localhost: (ca, certificate with key)."""

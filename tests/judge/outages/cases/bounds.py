@@ -1,4 +1,4 @@
-"""Compares the bounds of an outage with the truth."""
+"""Whether a limit on recovery holds in a simulated run."""
 
 from swarmproof.judge.checks.performance import thresholds
 from tests.judge.outages.simulator.sketch import Sketch

@@ -1,4 +1,4 @@
-"""Reads the figures of a run's summary."""
+"""Reads the figures that a run's limits have measured."""
 
 
 def figures(contents):

@@ -1,4 +1,4 @@
-"""Writes a kubeconfig for the cluster."""
+"""Writes a kubeconfig with a token."""
 
 import json
 from pathlib import Path

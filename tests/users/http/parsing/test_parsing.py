@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from swarmproof.protocols.http_parsing.heads import Head, head_at, parse_with_llhttp
-from tests.users.http.reading import MOST, length, read, reader
+from tests.users.http.parsing.reading import MOST, length, read, reader
 
 NAMES = (
     b"Content-Length Transfer-Encoding Connection Proxy-Connection Upgrade Content-Type Content-Encoding Set-Cookie "

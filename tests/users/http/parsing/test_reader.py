@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from swarmproof.client.connections.call import Call
 from swarmproof.users.http.messages.reader import HttpCall
-from tests.users.http.reading import length, read, reader
+from tests.users.http.parsing.reading import length, read, reader
 
 BODIES = st.binary(max_size=60) | st.sampled_from([b"\r\n\r\n", b"0\r\n\r\n", b"HTTP/1.1 200 OK\r\n\r\n", b"a\r\n\r"])
 
