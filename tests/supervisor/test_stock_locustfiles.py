@@ -11,7 +11,7 @@ from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import JUNIT_XML, REPORT_HTML, RUN_JSON
 from swarmproof.supervisor.launcher.last_words import last_words
 from swarmproof.targets.runtime.sockets.ports import free_ports
-from tests.supervisor.latest_runs import last_run
+from tests.supervisor.latest_runs import latest
 from tests.support.console import assert_exit
 from tests.support.processes import Process
 from tests.support.programs import swarmproof
@@ -168,7 +168,7 @@ restart_after = "500ms"
     )
     done = swarmproof("run", "plan.toml", "--workers", "2", directory=project)
     assert_exit(done, 4)  # the second limit: a dead server answers nobody
-    run = last_run(project)
+    run = latest(project)
     store = LatencyStore.load(run)
     assert set(store.operations()) == ALL
     assert store.outcomes("GET /")[1] > 0 == store.outcomes("own thing")[1]
@@ -187,7 +187,7 @@ def test_a_locustfile_in_place_of_a_plan_runs_until_its_shape_ends(project: Path
         file.write(SHAPE)
     done = swarmproof("run", "locustfile.py", "-o", "tags=buy own", directory=project)
     assert_exit(done, 0)
-    store = LatencyStore.load(last_run(project))
+    store = LatencyStore.load(latest(project))
     assert set(store.operations()) == ALL - {"GET /"}
     assert store.outcomes("GET /api/gone")[1] == 0  # the script took it for good
 
@@ -208,7 +208,7 @@ def test_a_run_time_that_cuts_a_shape_short_is_noted(project: Path, server: None
         file.write(shape)
     done = swarmproof("run", "locustfile.py", "-t", "2s", directory=project)
     assert_exit(done, 0)
-    assert LatencyStore.load(last_run(project)).summary().count
+    assert LatencyStore.load(latest(project)).summary().count
     assert ("the run time of 2 s" in done.stdout) == is_cut, done.stdout
 
 
@@ -259,7 +259,7 @@ def test_the_host_of_the_command_line_is_for_all_classes(project: Path, server: 
     done = swarmproof("run", "locustfile.py", *options, directory=project)
     assert_exit(done, 0)
     assert (project / "summary.md").read_text().startswith("### <code>locustfile&#46;py</code>: <code>")
-    assert last_run(project).read_json(RUN_JSON)["load"]["host"] == host
+    assert latest(project).read_json(RUN_JSON)["load"]["host"] == host
 
 
 @pytest.mark.extended

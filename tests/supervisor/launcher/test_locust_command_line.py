@@ -10,7 +10,7 @@ from swarmproof.load.startup.script_output import MARK, MAX_BYTES, ScriptOutput
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON
 from swarmproof.report.contents import read_contents
-from tests.supervisor.latest_runs import last_run
+from tests.supervisor.latest_runs import latest
 from tests.support.console import assert_exit
 from tests.support.programs import swarmproof
 
@@ -79,7 +79,7 @@ def test_a_job_with_several_files_a_configuration_and_a_worker(tmp_path: Path) -
     _, cold, warm, *given = printed.split()
     assert given == ["3", "slow", "***"]
     assert logged.endswith("goodbye")
-    run = last_run(tmp_path)
+    run = latest(tmp_path)
     assert LatencyStore.load(run).summary().count == int(cold) + int(warm)
     assert read_contents(run).latency.summary().count == int(warm)
     facts = run.read_json(RUN_JSON)
@@ -95,7 +95,7 @@ def test_a_wrong_answer_during_the_warm_up_still_fails_the_run(tmp_path: Path) -
     line = "run -u 2 --reset-stats -T buy --csv out --api_key k --wrong --threshold max<400ms"
     done = swarmproof(*shlex.split(line), directory=tmp_path)
     assert done.returncode == 1, done.stdout + done.stderr
-    checks = {check["name"]: check["verdict"] for check in last_run(tmp_path).read_json(VERDICT_JSON)["checks"]}
+    checks = {check["name"]: check["verdict"] for check in latest(tmp_path).read_json(VERDICT_JSON)["checks"]}
     assert (checks["user code"], checks["thresholds"]) == ("invalid", "valid")
     rows = csv.DictReader((tmp_path / "out_stats.csv").read_text().splitlines())
     warm = done.stdout.partition(f"{MARK}sent")[2].split()[1]
@@ -110,7 +110,7 @@ def test_workers_get_a_scripts_options_that_have_the_names_of_ours(tmp_path: Pat
     done = swarmproof(*shlex.split(line), directory=tmp_path)
     assert_exit(done, 0)
     assert done.stdout.partition(f"{MARK}sent")[2].split()[3] == "slow"
-    assert [log for log in last_run(tmp_path).nodes_dir.glob("*/log") if "Traceback" in log.read_text()] == []
+    assert [log for log in latest(tmp_path).nodes_dir.glob("*/log") if "Traceback" in log.read_text()] == []
 
 
 @pytest.mark.extended
