@@ -1,7 +1,7 @@
 """Takes the host and the amount of load from Locust's configuration files and variables.
 
 This module decides which settings a run takes. Locust's own parser finds their values, in the `inspect` job. That job
-takes a second, so it is spared if no file or variable mentions any of them.
+takes a second, so it is spared if no file or variable sets any of them.
 """
 
 import os
@@ -9,6 +9,8 @@ import tomllib
 from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 from typing import Any, Final
+
+lazy import configargparse  # type: ignore[import-untyped]
 
 from swarmproof.core.text_files import open_text
 from swarmproof.load.startup.arguments import Question
@@ -78,24 +80,27 @@ def with_settings(
 
 def has_settings() -> bool:
     """Whether a command line without any argument may be one of Locust."""
-    return "LOCUST_LOCUSTFILE" in os.environ or any(text != "" for text in _config_texts())
+    return "LOCUST_LOCUSTFILE" in os.environ or any(keys is None or keys for keys in _config_keys())
 
 
 def _may_set(names: Collection[str], variables: Collection[str]) -> bool:
     """False only if it is certain. Locust's parser is left to refuse a file that cannot be read."""
     if any(f"LOCUST_{key_of(name).upper()}" in variables for name in names):
         return True
-    return any(text is None or key_of(name) in key_of(text) for text in _config_texts() for name in names)
+    return any(keys is None or key_of(name) in keys for keys in _config_keys() for name in names)
 
 
-def _config_texts() -> Iterator[str | None]:
-    """Yield Locust's part of each configuration file, or None if that cannot be read."""
+def _config_keys() -> Iterator[set[str] | None]:
+    """Yield the keys of each configuration file, as Locust's parsers find them, or None if it cannot be read."""
     for path in (Path(os.path.expanduser(name)) for name in CONFIG_FILES):
         if not os.path.exists(path):
             continue
         try:
             with open_text(path) as file:
-                text = file.read()
-            yield " ".join(tomllib.loads(text).get("tool", {}).get("locust", ())) if path.suffix == ".toml" else text
-        except OSError, ValueError, TypeError, AttributeError:
+                if path.suffix == ".toml":
+                    keys = tomllib.loads(file.read()).get("tool", {}).get("locust", ())
+                else:
+                    keys = configargparse.DefaultConfigFileParser().parse(file)
+            yield set(map(key_of, keys))
+        except OSError, ValueError, TypeError, AttributeError, configargparse.ConfigFileParserException:
             yield None

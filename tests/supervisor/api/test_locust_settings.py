@@ -216,13 +216,14 @@ def test_plans_try_and_searches_take_only_the_host():
     ("conf", "words", "plan", "host"),
     [
         ("tags = danger\n", ["locustfile.py"], "", None),
+        ("# host = old\ntags = users\nweb-host = localhost\n", ["locustfile.py"], "", None),
         (CONF, ["locustfile.py", "-u2", "-r2", "-t2s", "-H", URL], "", URL),
         (CONF, ["plan.toml"], f'{PLAN}host = "{URL}"\n', URL),
         (CONF, ["plan.toml"], PLAN + STARTED, None),
         (CONF, ["plan.toml"], PLAN + TARGET.format('["sleep", "9"]'), None),
         (CONF, ["envelope"], "", None),
     ],
-    ids=["others", "typed", "plans host", "target", "target without port", "built-in"],
+    ids=["others", "only mentioned", "typed", "plans host", "target", "target without port", "built-in"],
 )
 def test_locust_is_not_asked_for_what_is_decided_or_unset(conf, words, plan, host, monkeypatch):
     monkeypatch.setattr(locust_settings, "check_arguments", lambda *_: pytest.fail("Locust was started"))
