@@ -11,6 +11,8 @@ import locust
 import pytest
 
 import swarmproof
+from swarmproof.load.options.option import Scope
+from swarmproof.load.options.table import OPTIONS
 from swarmproof.load.process.preparation.idle_options import idle_options
 from swarmproof.supervisor.launcher.scenarios import find_scenario, scenario_names
 from tests.support.programs import LOCUST
@@ -87,12 +89,7 @@ def test_a_built_in_user_reads_or_refuses_every_option_of_its_scenario(scenario)
 
 def test_something_reads_each_of_the_remaining_options():
     sources = [file.read_text() for folder in ("swarmproof", "users") for file in (ROOT / folder).rglob("*.py")]
-    of_extension = {
-        flag.replace("-", "_")
-        for floor in ("extension", "monitoring", "control", "measuring", "startup")
-        for file in (ROOT / "swarmproof/load" / floor).rglob("*.py")
-        for flag in re.findall(r'add_argument\(\s*"--([a-z-]+)"', file.read_text())
-    }
+    of_extension = {name for name, option in OPTIONS.items() if option.scope is not Scope.OFFERED}
     assert {"threshold", "tolerate", "max_names"} <= of_extension
     for name in of_extension | READ_LATER:
         assert any(re.search(rf'(own_option|options\.value)\([^()]*, "{name}"', text) for text in sources), name
