@@ -86,7 +86,7 @@ def run_client(host: str, operation: str, clients: int, seconds: float) -> dict[
 
     from swarmproof.protocols.host import parse_host
     from swarmproof.protocols.kv import GET, NOT_FOUND, OK, PUT, KvRequest
-    from swarmproof.client.connections.connection import Call, Connection
+    from swarmproof.client.connections.connection import PendingCall, GeventConnection
     from swarmproof.systems.etcd.client import EtcdSession
     from swarmproof.client.recording.failures import RequestFailure
     from swarmproof.users.kv.cluster import KvSession
@@ -105,9 +105,9 @@ def run_client(host: str, operation: str, clients: int, seconds: float) -> dict[
     def client(number: int) -> None:
         nonlocal failed
         rng = random.Random(number)
-        connection = Connection(Endpoint(address, port), session)
+        connection = GeventConnection(Endpoint(address, port), session)
         connection.open()
-        call = Call()
+        call = PendingCall()
         codec = connection.session.codec  # type: ignore[attr-defined]
         client_id, seq = random.SystemRandom().getrandbits(64), 0  # a session of its own in every run
         while True:

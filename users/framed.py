@@ -29,10 +29,10 @@ from swarmproof.client.calls.answers import Answer
 from swarmproof.client.calls.client import CallClient
 from swarmproof.client.connections.hooks import PushHooks
 from swarmproof.client.connections.request_ids import JSON_BITS, SmallIds, json_request_ids, needs_small_ids
-from swarmproof.client.connections.session import CodecSession, Session
+from swarmproof.client.connections.session import CodecSession, ProtocolSession
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.engine.connection import EngineConnection
-from swarmproof.client.engine.state import Request
+from swarmproof.client.engine.state import EngineRequest
 from swarmproof.client.recording.expectations import ANY
 from swarmproof.client.recording.failures import RequestFailure, ServerError
 from swarmproof.client.user import ProtocolUser
@@ -181,7 +181,7 @@ class FramedClient(CallClient):
             return self.perform_long("request" if name == "send" else name, payload, answer, has_reply=False)
         return self.post(name, payload)
 
-    def _session(self) -> Session:
+    def _session(self) -> ProtocolSession:
         limit_bytes = self.connection.endpoint.max_message_bytes
         return FramedSession(self.user.codec(), limit_bytes, checks_pushes=self._has_check)
 
@@ -216,11 +216,11 @@ class FramedEngineConnection(EngineConnection):
 
     __slots__ = ()
 
-    def next_request(self, intended_ns: int) -> Request:
+    def next_request(self, intended_ns: int) -> EngineRequest:
         user = self.client.user
         payload = user.next_payload()
         length = len(payload) if isinstance(payload, (bytes, str)) else 0
-        return Request(user.request_name, payload, length, intended_ns)
+        return EngineRequest(user.request_name, payload, length, intended_ns)
 
 
 class FramedUser(PushHooks, ProtocolUser):

@@ -20,7 +20,7 @@ import gevent.socket
 from locust.env import Environment
 
 from swarmproof.client.base import Client
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.recording.failures import CheckFailed, ConnectFailed
 from swarmproof.client.user import ProtocolUser
@@ -73,7 +73,7 @@ class HostileClient(Client):
             gevent.sleep(GONE_PAUSE_S)
         return False
 
-    def _session(self) -> Session:
+    def _session(self) -> ProtocolSession:
         raise NotImplementedError("a hostile client has no session: its attacks make their own connections")
 
 

@@ -2,7 +2,7 @@
 
 A protocol's client says how a request is put into bytes (`_encode`) and what its reply must be (`_check`).
 `Client.perform` connects, waits and backs off from a busy server. Its connection checks the id of each reply
-(`Connection._match`, in connections/connection.py). `RequestLife` (request.py) begins and ends the request.
+(`GeventConnection._match`, in connections/connection.py). `RequestLife` (request.py) begins and ends the request.
 
 A client belongs to one greenlet; clients of one user share a connection (`for_lane`). One that speaks to several
 servers at once, as those of a cluster do, builds on `BaseClient` and has connections of its own.
@@ -21,13 +21,13 @@ import gevent
 lazy from locust import User
 
 from swarmproof.client.connections.base import BaseConnection
-from swarmproof.client.connections.call import Call
-from swarmproof.client.connections.connection import Connection
+from swarmproof.client.connections.call import PendingCall
+from swarmproof.client.connections.connection import GeventConnection
 from swarmproof.client.connections.connector import Connector
 from swarmproof.client.connections.failover import Failover
 from swarmproof.client.connections.hooks import defines
 from swarmproof.client.connections.request_ids import IdSpace, request_ids
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.connections.user_url import UserUrl
 from swarmproof.client.outcomes import outcome_of
@@ -86,10 +86,12 @@ class Busy(ServerRefused):
 class OwnExchange(Protocol):
     """Sends a request that does not end with one reply, and waits for it (`calls.answers.LongExchange`)."""
 
-    def run(self, name: str, data: bytes, call: Call, sent: Any, expect: Any) -> tuple[Any, RequestFailure | None]: ...
+    def run(
+        self, name: str, data: bytes, call: PendingCall, sent: Any, expect: Any
+    ) -> tuple[Any, RequestFailure | None]: ...
 
 
-_NOT_SENT: Final = Call()
+_NOT_SENT: Final = PendingCall()
 
 
 class BaseClient:
@@ -108,7 +110,7 @@ class BaseClient:
     timeout_option: ClassVar[str] = "timeout"
     #: Where the ids of its requests come from.
     ids: ClassVar[IdSpace] = request_ids
-    connection_class: type[Connection] = Connection
+    connection_class: type[GeventConnection] = GeventConnection
 
     def __init__(self, user: User, endpoint: Endpoint) -> None:
         #: Untyped, because each protocol's user has other settings and hooks.
@@ -126,10 +128,12 @@ class BaseClient:
         self.failover = Failover(user, endpoint.nodes, self.recording.use_node) if endpoint.nodes else None
         self._first_address = endpoint.address
         self.user_url = UserUrl(self, endpoint.nodes) if getattr(user, "reads_host_again", False) else None
-        self._call = Call()
+        self._call = PendingCall()
         self._engines_id: Any = None  # the id of the request whose reply is being checked, if it is not in `_call`
 
-    def _connection_to(self, endpoint: Endpoint, new_session: Callable[[], Session] | None = None) -> Connection:
+    def _connection_to(
+        self, endpoint: Endpoint, new_session: Callable[[], ProtocolSession] | None = None
+    ) -> GeventConnection:
         connection = self.connection_class(
             endpoint,
             new_session or self._session,
@@ -149,7 +153,7 @@ class BaseClient:
         lane = copy.copy(self)
         lane.user = user
         lane.use_pace(open_load.new_pace(user))
-        lane._call = Call()
+        lane._call = PendingCall()
         return lane
 
     def use_pace(self, pace: Pace) -> None:
@@ -160,15 +164,15 @@ class BaseClient:
         """Run the user's `on_start`."""
         on_start()
 
-    def make_connection_to(self, endpoint: Endpoint) -> Connection:
+    def make_connection_to(self, endpoint: Endpoint) -> GeventConnection:
         """Call the `_connection_to` hook from outside the client."""
         return self._connection_to(endpoint)
 
-    def make_protocol_session(self) -> Session:
+    def make_protocol_session(self) -> ProtocolSession:
         """Call the `_session` hook from outside the client."""
         return self._session()
 
-    def _session(self) -> Session:
+    def _session(self) -> ProtocolSession:
         """A fresh session for a new connection."""
         raise NotImplementedError
 
@@ -301,13 +305,13 @@ class Client(BaseClient):
                         intended_ns += paused_ns - self.connector.take_wait_ns()
                 request_id, data, expected = self._encode(connection.next_id(), request)
                 if exchange is not None:
-                    call = Call()
+                    call = PendingCall()
                     call.request_id = request_id
                     reply, failure = exchange.run(name, data, call, expected, expect)
                 else:
                     call = self._call
                     if call.greenlet is not None:  # a greenlet that the script has spawned is using it
-                        call = Call()
+                        call = PendingCall()
                     call.call_ns = call.return_ns = 0
                     reply = connection.exchange(request_id, data, call)
                     self._call = call
@@ -371,7 +375,7 @@ class Client(BaseClient):
         self,
         name: str,
         intended_ns: int,
-        call: Call,
+        call: PendingCall,
         error: BaseException,
         allow_errors: Collection[int | str],
         *,

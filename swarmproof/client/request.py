@@ -15,7 +15,7 @@ from typing import Any, Final, Protocol
 
 from gevent import getcurrent
 
-from swarmproof.client.connections.call import Call
+from swarmproof.client.connections.call import PendingCall
 from swarmproof.client.recording.failures import ConnectFailed, RequestFailure, WrongNode
 from swarmproof.client.recording.requests import Recording
 from swarmproof.load.scheduling.timing.pace import Pace
@@ -145,7 +145,9 @@ class RequestLife:
             on_recorded()
         self._give_up(failure, pauses=pauses or not call_ns)
 
-    def interrupted(self, name: str, intended_ns: int, call: Call, error: BaseException, *, call_ns: int = 0) -> None:
+    def interrupted(
+        self, name: str, intended_ns: int, call: PendingCall, error: BaseException, *, call_ns: int = 0
+    ) -> None:
         """End a request because of an exception, which the caller raises again.
 
         It is cancelled if its user was stopped, and has failed after a timeout or an exception of the script.

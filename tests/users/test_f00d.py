@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from locust.env import Environment
 
-from swarmproof.client.engine.state import Request
+from swarmproof.client.engine.state import EngineRequest
 from swarmproof.records.measurements.performance_report import MAX_SAMPLES
 from swarmproof.users.f00d.engine import F00DEngineConnection
 from swarmproof.users.f00d.metrics import samples
@@ -172,7 +172,7 @@ def test_the_engine_collects_the_round_trips_of_the_happy_path(happy_path: Any) 
         assert isinstance(connection, F00DEngineConnection)
         connection._columns.reserve(0)
         connection._fast_path.record(0, None, 3, (0, 1_000_000, 3_000_000))
-        first = Request("toggle", True, 3, 0)
+        first = EngineRequest("toggle", True, 3, 0)
         first.call_ns = first.first_call_ns = 1_000_000
         connection.succeeded(first, 6_000_000)
         first.tries = 1

@@ -11,7 +11,7 @@ from swarmproof.client.calls.client import CallClient
 from swarmproof.client.calls.pushes import Pushes
 from swarmproof.client.calls.silence import SilenceHint
 from swarmproof.client.connections.batched import BatchedConnection
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.recording.expectations import ANY
 from swarmproof.client.recording.failures import RequestFailure, ServerError
@@ -103,7 +103,7 @@ class EnvelopeClient(CallClient):
 
     # -- messages --------------------------------------------------------------------------------------------------
 
-    def _session(self) -> Session:
+    def _session(self) -> ProtocolSession:
         limit_bytes = self.connection.endpoint.max_message_bytes if self.connector.is_reader else MAX_FRAME_BYTES
         codec = self.layout.new_codec(self.codec, limit_bytes)
         return NarrowIdSession(codec, self.layout.max_id) if self._has_narrow_ids else EnvelopeSession(codec)
@@ -124,7 +124,7 @@ class EnvelopeClient(CallClient):
     # -- checks ----------------------------------------------------------------------------------------------------
 
     def _check(self, name: str, reply: Envelope, fields: Fields | None) -> RequestFailure | None:
-        """The id is already checked: `Connection._match` gives a request only the reply that has its id."""
+        """The id is already checked: `GeventConnection._match` gives a request only the reply that has its id."""
         if reply == fields:
             return None
         if fields is None:

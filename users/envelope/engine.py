@@ -8,7 +8,7 @@ import time
 from typing import Any, Final
 
 from swarmproof.client.engine.fast_path import FastPath, Times
-from swarmproof.client.engine.state import Columns, Request
+from swarmproof.client.engine.state import Columns, EngineRequest
 from swarmproof.client.engine.stream import StreamConnection
 from swarmproof.client.payloads import POOL_BYTES, STRIDE, random_pool, shared_cursor
 from swarmproof.client.recording.statistics import Tally
@@ -101,16 +101,16 @@ class EnvelopeEngineConnection(StreamConnection):
         tally = self.tally(NAME, self._size_bytes)
         return self._columns.fast_path_of(EnvelopeFastPath, self._size_bytes, tally, self.client.codec)
 
-    def unmake(self, due: bytes, notes: Any) -> list[Request]:
+    def unmake(self, due: bytes, notes: Any) -> list[EngineRequest]:
         requests = []
         for envelope in EnvelopeCodec().receive_data(due):
-            request = Request(NAME, (envelope.msg_type, envelope.payload), self._size_bytes, 0)
+            request = EngineRequest(NAME, (envelope.msg_type, envelope.payload), self._size_bytes, 0)
             request.request_id, request.expected = envelope.request_id, envelope
             requests.append(request)
         return requests
 
-    def next_request(self, intended_ns: int) -> Request:
+    def next_request(self, intended_ns: int) -> EngineRequest:
         shared = self._cursor
         place = shared.at
         shared.at = (place + STRIDE) % POOL_BYTES
-        return Request(NAME, (0, self._pool[place : place + self._size_bytes]), self._size_bytes, intended_ns)
+        return EngineRequest(NAME, (0, self._pool[place : place + self._size_bytes]), self._size_bytes, intended_ns)

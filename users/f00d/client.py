@@ -11,7 +11,7 @@ lazy from locust import User
 from swarmproof.client.calls.checking import CheckingClient
 from swarmproof.client.connections.base import BaseConnection
 from swarmproof.client.connections.connection_counts import count_connection
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.recording.expectations import ANY
 from swarmproof.client.recording.failures import (
@@ -251,7 +251,7 @@ class F00DClient(CheckingClient):
         timed_out = isinstance(state.outcome.exception(), ReplyTimeout)
         self.metrics.retransmit(TIMEOUT if timed_out else CONNECTION_FAILED)
 
-    def _session(self) -> Session:
+    def _session(self) -> ProtocolSession:
         return ACK_SESSIONS[self._ack]()
 
 

@@ -11,10 +11,10 @@ from time import monotonic_ns
 from typing import Any, Final
 
 from swarmproof.client.connections.connection_counts import count_connection
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.engine.descriptors import RECV_BYTES
 from swarmproof.client.engine.fast_path import FastPath, Times
-from swarmproof.client.engine.state import Columns, Request
+from swarmproof.client.engine.state import Columns, EngineRequest
 from swarmproof.client.engine.stream import StreamConnection
 from swarmproof.client.recording.failures import (
     CheckFailed,
@@ -213,25 +213,25 @@ class F00DEngineConnection(StreamConnection):
     def find_fast_path(self) -> Any:
         return self._columns.fast_path_of(F00DFastPath, self.client._framed, self.tally(TOGGLE, len(RAW_ACK)))
 
-    def unmake(self, due: bytes, notes: Any) -> list[Request]:
+    def unmake(self, due: bytes, notes: Any) -> list[EngineRequest]:
         requests = []
         for number, state in notes:
-            request = Request(TOGGLE, state, len(RAW_ACK), 0)
+            request = EngineRequest(TOGGLE, state, len(RAW_ACK), 0)
             request.request_id, request.expected = f"{number:016x}", state
             requests.append(request)
         return requests
 
     # -- the general case ----------------------------------------------------------------------------------------
 
-    def next_request(self, intended_ns: int) -> Request:
+    def next_request(self, intended_ns: int) -> EngineRequest:
         self.is_on = self._fast_path.toggle(self._fd) if self.is_open else not self.is_on
-        return Request(TOGGLE, self.is_on, len(RAW_ACK), intended_ns)
+        return EngineRequest(TOGGLE, self.is_on, len(RAW_ACK), intended_ns)
 
-    def encode(self, request: Request) -> tuple[Any, bytes, Any]:
+    def encode(self, request: EngineRequest) -> tuple[Any, bytes, Any]:
         msg_id = f"{self.next_id():016x}"
         return msg_id, self.heads[request.what] + msg_id.encode() + PACKET_TAILS[request.what], request.what
 
-    def succeeded(self, request: Request, return_ns: int) -> None:
+    def succeeded(self, request: EngineRequest, return_ns: int) -> None:
         super().succeeded(request, return_ns)
         if self.is_open:  # whoever hears of a failure may have closed it in the middle of a recv's replies
             self._fast_path.observe(self._fd, 1, return_ns - request.call_ns)
@@ -246,7 +246,7 @@ class F00DEngineConnection(StreamConnection):
         except ConnectFailed as failure:
             self.refused(failure)
 
-    def retry_after_s(self, request: Request, failure: RequestFailure) -> float | None:
+    def retry_after_s(self, request: EngineRequest, failure: RequestFailure) -> float | None:
         metrics = self.metrics
         if isinstance(failure, ReplyTimeout):
             metrics.sent.inc()
@@ -289,5 +289,5 @@ class F00DEngineConnection(StreamConnection):
             self.recording.note_gap(TOGGLE, GapKind.BARE)
 
     def at_boundary(self) -> bool:
-        session: Session = self.session
+        session: ProtocolSession = self.session
         return bool(session.codec.pending_bytes == 0)  # type: ignore[attr-defined]

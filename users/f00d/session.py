@@ -3,7 +3,7 @@
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, ClassVar, Final, NamedTuple
 
-from swarmproof.client.connections.session import CodecSession, Session
+from swarmproof.client.connections.session import CodecSession, ProtocolSession
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.f00d import AckObjectDecoder, DecodeReason, RawAckDecoder, ack_form_of
@@ -106,7 +106,7 @@ class FramedAckSession(_AckSession):
         return reply.request_id.encode()
 
 
-ACK_SESSIONS: Final[dict[str, Callable[[], Session]]] = {
+ACK_SESSIONS: Final[dict[str, Callable[[], ProtocolSession]]] = {
     "raw": RawAckSession,
     "any": AnyAckSession,
     "framed": FramedAckSession,

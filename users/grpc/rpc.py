@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 from gevent import Timeout
 
-from swarmproof.client.connections.http2 import MAX_MOVES, Exchange, StreamRefused, StreamReset, Unprocessed
+from swarmproof.client.connections.http2 import MAX_MOVES, Http2Exchange, StreamRefused, StreamReset, Unprocessed
 from swarmproof.client.recording.failures import ReplyTimeout, RequestFailure
 from swarmproof.core.network.grpc_codes import Code
 from swarmproof.protocols.errors import RemoteProtocolError
@@ -61,7 +61,7 @@ class Observer(Protocol):
         """The call has its final `failure`, or none."""
 
 
-class Rpc(Exchange):
+class Rpc(Http2Exchange):
     """A call whose request is one message. After `run` it has a `failure` or, if the method has one, a `response`."""
 
     __slots__ = (

@@ -11,11 +11,11 @@ from socket import MSG_PEEK
 from time import monotonic_ns
 from typing import TYPE_CHECKING, Any, Final
 
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.transport import TlsFilter
 from swarmproof.client.engine.connection import dialling
 from swarmproof.client.engine.fast_path import FastPath, Times
-from swarmproof.client.engine.state import Columns, Request
+from swarmproof.client.engine.state import Columns, EngineRequest
 from swarmproof.client.engine.stream import FIRST_TRIAL_REPLIES, StreamConnection
 from swarmproof.client.recording.failures import ConnectionLost, RequestFailure
 from swarmproof.client.recording.statistics import Tally
@@ -215,7 +215,7 @@ class HttpEngineConnection(StreamConnection):
             self._connect_ns = monotonic_ns() - began_ns
             self._start(sock, tls, self.client.make_protocol_session())
 
-    def _start(self, raw: _socket.socket, tls: TlsFilter | None, session: Session) -> None:
+    def _start(self, raw: _socket.socket, tls: TlsFilter | None, session: ProtocolSession) -> None:
         super()._start(raw, tls, session)
         assert isinstance(session, HttpReader)
         self._reader = session
@@ -309,7 +309,7 @@ class HttpEngineConnection(StreamConnection):
         self._fast_path.tally(place, head.size).add(*self.times(now_ns))
         return end + head.size - start
 
-    def unmake(self, due: bytes, notes: Any) -> list[Request]:
+    def unmake(self, due: bytes, notes: Any) -> list[EngineRequest]:
         # What differs from one response to the next is no fault: the stream is tried again soon.
         self.was_disturbed_by_us()
         return [self._request(place, request_id) for place, request_id, _ in notes]
@@ -322,18 +322,18 @@ class HttpEngineConnection(StreamConnection):
 
     # -- the map -------------------------------------------------------------------------------------------------
 
-    def next_request(self, intended_ns: int) -> Request:
+    def next_request(self, intended_ns: int) -> EngineRequest:
         request = self._request(self._fast_path.draw(), None)
         request.intended_ns = intended_ns
         return request
 
-    def _request(self, place: int, request_id: int | None) -> Request:
+    def _request(self, place: int, request_id: int | None) -> EngineRequest:
         shot = self._fast_path.shots[place]
-        request = Request(shot.key, shot, 0, 0)
+        request = EngineRequest(shot.key, shot, 0, 0)
         request.request_id, request.expected = request_id, shot
         return request
 
-    def check(self, request: Request, reply: Any) -> RequestFailure | None:
+    def check(self, request: EngineRequest, reply: Any) -> RequestFailure | None:
         request.length = len(reply.body)
         failure: RequestFailure | None = self.client.judge(request.what, reply, request.request_id)
         return failure
@@ -352,13 +352,13 @@ class HttpEngineConnection(StreamConnection):
 
     def _fail_all(self, pending: dict[Any, Any], failure: RequestFailure, oldest: RequestFailure | None) -> None:
         if type(failure) is NotTaken and not self.slots.is_stopping:
-            self.slots.ready += [(one.intended_ns, one) for one in pending.values() if type(one) is Request]
+            self.slots.ready += [(one.intended_ns, one) for one in pending.values() if type(one) is EngineRequest]
             pending = {}
             if self.slots.ready:
                 self.wanted.set()
         super()._fail_all(pending, failure, oldest)
 
-    def retry_after_s(self, request: Request, failure: RequestFailure) -> float | None:
+    def retry_after_s(self, request: EngineRequest, failure: RequestFailure) -> float | None:
         """At once, on another connection, if the server has left this one when it was used again."""
         was_used = bool(self._answered_call_ns) and self._reader.is_between
         if type(failure) is ConnectionLost and was_used and not request.tries:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 import gevent
 
 from swarmproof.client.base import Client
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.recording.failures import CertificateRefused, ConnectFailed, RequestFailure
 from swarmproof.client.recording.requests import Recording
@@ -136,7 +136,7 @@ class FixedClient(Client):
         self.request_life.recording = self.recording
         self.connection.timeout_s = terms.network_timeout_s
 
-    def _session(self) -> Session:
+    def _session(self) -> ProtocolSession:
         return HttpReader(self.terms.most_body_bytes)
 
     def _open(self) -> None:

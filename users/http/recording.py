@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from gevent import getcurrent
 
-from swarmproof.client.connections.call import Call
+from swarmproof.client.connections.call import PendingCall
 from swarmproof.client.recording.failures import ConnectionLost, ReplyTimeout
 from swarmproof.client.recording.requests import EPOCH_OFFSET_S, Recording
 from swarmproof.core.script_objects import attribute_of
@@ -176,7 +176,7 @@ class HttpRecording(Recording):
         try:
             if first_byte_ns:  # otherwise it was stopped before it was sent
                 add_time(self._first_byte_metric(name), first_byte_ns)
-            call = Call()
+            call = PendingCall()
             intended_ns, call.call_ns, call.return_ns = times
             call.reply = response
         except Exception as internal:

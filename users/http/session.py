@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 from gevent import Timeout, getcurrent
 from geventhttpclient.header import Headers
 
-from swarmproof.client.connections.call import Call
+from swarmproof.client.connections.call import PendingCall
 from swarmproof.client.recording.failures import ConnectFailed, ConnectionLost, ReplyTimeout, RequestFailure
 from swarmproof.load.locust_adapter.http_clients.diversions import destination_of, with_passed_pages
 from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS, intercept, note_response
@@ -356,7 +356,7 @@ class FastHttpSession(SessionState):
             never_began(recording.operation(manner.name), intended_ns, return_ns, is_timeout=is_timeout)
         return self._tell(manner, (intended_ns, trip.call_ns or intended_ns, return_ns), response)
 
-    def _first_byte_ns(self, sent: Call | Trip, error: BaseException) -> int:
+    def _first_byte_ns(self, sent: PendingCall | Trip, error: BaseException) -> int:
         """Return the time to the first byte of a request that `error` has ended."""
         if sent.first_byte_ns:
             return sent.first_byte_ns - sent.call_ns

@@ -8,11 +8,11 @@ import random
 from collections.abc import Callable, Sequence
 from typing import Any, Final, NamedTuple
 
-from swarmproof.client.connections.call import Call
-from swarmproof.client.connections.connection import Connection
+from swarmproof.client.connections.call import PendingCall
+from swarmproof.client.connections.connection import GeventConnection
 from swarmproof.client.connections.node_choice import NodeChoice
 from swarmproof.client.connections.opening import OnAttempt
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.recording.failures import ConnectFailed, RequestFailure
 from swarmproof.protocols.envelope import SERVER_AT_CAPACITY
@@ -30,7 +30,7 @@ class KvAnswer(NamedTuple):
     reply: KvReply
 
 
-class KvSession(Session):
+class KvSession(ProtocolSession):
     """Key-value replies on one connection."""
 
     # A node may hold a request back for as long as it has no quorum.
@@ -60,7 +60,7 @@ class Node:
 
     __slots__ = ("address", "connection", "id")
 
-    def __init__(self, address: str, connection: Connection) -> None:
+    def __init__(self, address: str, connection: GeventConnection) -> None:
         self.address = address
         self.connection = connection
         self.id: int | None = None
@@ -127,7 +127,7 @@ class Cluster:
         request_id = connection.next_id()
         try:
             data = connection.session.codec.encode(request_id, KvRequest(STATUS))  # type: ignore[attr-defined]
-            reply: KvReply = connection.exchange(request_id, data, Call()).reply
+            reply: KvReply = connection.exchange(request_id, data, PendingCall()).reply
         except RequestFailure:
             return
         if reply.status is None:

@@ -9,7 +9,7 @@ from typing import ClassVar
 from locust.env import Environment
 
 from swarmproof.client.base import BaseClient, Client
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.recording.failures import (
     CheckFailed,
     ConnectFailed,
@@ -87,7 +87,7 @@ class RaftKvClient(KvClient, Client):
     def _label(self, node: Node) -> str:
         return node.connection.label
 
-    def _session(self) -> Session:
+    def _session(self) -> ProtocolSession:
         return KvSession()
 
 

@@ -12,7 +12,7 @@ lazy from locust import User
 
 from swarmproof.client.calls.answers import Answer
 from swarmproof.client.connections.batched import BatchedConnection
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.recording.expectations import ANY
 from swarmproof.core.redaction.sent.collector import SENT
@@ -152,7 +152,7 @@ class JsonRpcClient(JsonCallClient):
     def _framing(self) -> Framing:
         return _FRAMINGS[self.user.framing]()
 
-    def _session(self) -> Session:
+    def _session(self) -> ProtocolSession:
         if self.user.uses_websocket:
             return JsonRpcSession(self._handshake(), self._codec())
         return super()._session()

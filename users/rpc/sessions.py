@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import Any, Final
 
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.recording.servers_words import servers_words
 from swarmproof.protocols.calls.codec import MessageCodec
@@ -24,7 +24,7 @@ _AFTER_SHORT_HEAD: Final = slice(2, None)
 _AFTER_LONG_HEAD: Final = slice(4, None)
 
 
-class _DecodingSession(Session):
+class _DecodingSession(ProtocolSession):
     """What both transports do with whole messages."""
 
     # Real servers work on calls concurrently, so one that outlasts the timeout may only be slow.

@@ -7,10 +7,10 @@ from swarmproof.client.base import BaseClient, hurries
 from swarmproof.client.calls.answers import Answer
 from swarmproof.client.calls.client import CallClient
 from swarmproof.client.connections.batched import BatchedConnection
-from swarmproof.client.connections.connection import Connection
+from swarmproof.client.connections.connection import GeventConnection
 from swarmproof.client.connections.hooks import PushHooks
 from swarmproof.client.connections.request_ids import SmallIds
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.recording.expectations import ANY
 from swarmproof.core.network.addresses import Host
@@ -37,7 +37,7 @@ class RpcClient(CallClient):
     def __init__(self, user: Any, endpoint: Endpoint) -> None:
         if self.has_small_ids:
             self.ids = SmallIds()  # type: ignore[misc]
-        if hurries(user) and not endpoint.compression and self.connection_class is Connection:
+        if hurries(user) and not endpoint.compression and self.connection_class is GeventConnection:
             self.connection_class = BatchedConnection
         super().__init__(user, endpoint)
         # A `WebSocketRpcUser` has neither `check` nor `sent_at`, so its scripts may use these names for tasks.
@@ -59,7 +59,7 @@ class RpcClient(CallClient):
             remember_login(secret)
         return endpoint._replace(headers=(*declared, *endpoint.headers)) if declared else endpoint
 
-    def _session(self) -> Session:
+    def _session(self) -> ProtocolSession:
         if self.user.uses_websocket:
             return WebSocketRpcSession(self._handshake(), self._codec())
         return StreamRpcSession(self.connection.endpoint, self._codec(), self._framing())

@@ -10,10 +10,10 @@ from typing import Any, ClassVar, Final, NamedTuple
 
 from swarmproof.client.base import Client, first_difference
 from swarmproof.client.connections.hooks import ConnectionHooks
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.engine.connection import EngineConnection
-from swarmproof.client.engine.state import Request
+from swarmproof.client.engine.state import EngineRequest
 from swarmproof.client.payloads import random_text
 from swarmproof.client.recording.failures import RequestFailure
 from swarmproof.load import options
@@ -86,7 +86,7 @@ class WebSocketEchoClient(Client):
         reply = self.perform("echo binary", bytes, self._size_bytes)
         return None if reply is None else reply.payload
 
-    def _session(self) -> Session:
+    def _session(self) -> ProtocolSession:
         return EchoSession(self.connection.endpoint, self.has_ids)
 
     def _encode(self, request_id: int, request: type) -> tuple[int, bytes, str | bytes]:
@@ -125,10 +125,10 @@ class CompressedEchoEngineConnection(EngineConnection):
 
     first_name = "echo text"
 
-    def next_request(self, intended_ns: int) -> Request:
+    def next_request(self, intended_ns: int) -> EngineRequest:
         client = self.client
         kind = client.user.next_kind()
-        return Request("echo text" if kind is str else "echo binary", kind, client._size_bytes, intended_ns)
+        return EngineRequest("echo text" if kind is str else "echo binary", kind, client._size_bytes, intended_ns)
 
 
 class WebSocketEchoUser(ConnectionHooks, WebSocketUser):

@@ -7,7 +7,7 @@ import random
 from typing import Any, Final
 
 from swarmproof.client.engine.fast_path import FastPath, Times
-from swarmproof.client.engine.state import Columns, Request
+from swarmproof.client.engine.state import Columns, EngineRequest
 from swarmproof.client.engine.stream import StreamConnection
 from swarmproof.client.payloads import POOL_BYTES, STRIDE, random_pool, shared_cursor, text_pool
 from swarmproof.client.recording.statistics import Tally
@@ -124,20 +124,20 @@ class WebSocketEchoEngineConnection(StreamConnection):
         session: Any = self.session
         self._ws = session._ws
 
-    def unmake(self, due: bytes, notes: Any) -> list[Request]:
+    def unmake(self, due: bytes, notes: Any) -> list[EngineRequest]:
         requests = []
         head_bytes = self._head_bytes
         for number, kind in enumerate(notes):
             payload = due[number * self.unit_bytes + head_bytes : (number + 1) * self.unit_bytes]
-            request = Request(_NAMES[kind], bytes if kind else str, self._size_bytes, 0)
+            request = EngineRequest(_NAMES[kind], bytes if kind else str, self._size_bytes, 0)
             request.expected = payload if kind else payload.decode("ascii")
             request.request_id = int.from_bytes(payload[:_ID_BYTES], "big") if kind else int(payload[:_ID_CHARS], 16)
             requests.append(request)
         return requests
 
-    def next_request(self, intended_ns: int) -> Request:
+    def next_request(self, intended_ns: int) -> EngineRequest:
         kind = random.getrandbits(1) if self._kind is None else self._kind
-        return Request(_NAMES[kind], bytes if kind else str, self._size_bytes, intended_ns)
+        return EngineRequest(_NAMES[kind], bytes if kind else str, self._size_bytes, intended_ns)
 
     def at_boundary(self) -> bool:
         return bool(self._ws.between_messages)

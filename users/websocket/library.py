@@ -23,7 +23,7 @@ from locust import User
 from locust.env import Environment
 from websocket import ABNF
 
-from swarmproof.client.connections.call import Call
+from swarmproof.client.connections.call import PendingCall
 from swarmproof.client.connections.opening import CLOSED_BY_SERVER, loss
 from swarmproof.client.connections.url_options import hide_secrets_of, take_tls
 from swarmproof.client.recording.failures import (
@@ -129,7 +129,7 @@ class RecordedWebSocket(websocket.WebSocket):
                 self._note_open_wait(begun_ns)
             while self._sent:
                 sent = self._sent.popleft()
-                self._recording.interrupted(sent.name, sent.intended_ns, Call(), error, call_ns=sent.call_ns)
+                self._recording.interrupted(sent.name, sent.intended_ns, PendingCall(), error, call_ns=sent.call_ns)
             raise
         if opcode in _MESSAGES:
             is_push = not self._sent

@@ -31,7 +31,7 @@ from swarmproof.client.calls.answers import Answer
 from swarmproof.client.calls.client import CallClient
 from swarmproof.client.connections.hooks import PushHooks
 from swarmproof.client.connections.request_ids import JSON_BITS, SmallIds, json_request_ids, needs_small_ids
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.recording.expectations import ANY
 from swarmproof.client.recording.failures import (
@@ -194,7 +194,7 @@ class WebSocketMessagesClient(CallClient):
                     self.connector.pauses_ns += ((began_ns, monotonic_ns()),)
         super().set_up()
 
-    def _session(self) -> Session:
+    def _session(self) -> ProtocolSession:
         return MessagesSession(self.connection.endpoint, self.user)
 
     def _encode(self, request_id: int, request: Any) -> tuple[int, bytes, Any]:

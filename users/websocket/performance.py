@@ -12,7 +12,7 @@ import orjson
 from locust.runners import WorkerRunner
 
 from swarmproof.client.base import Client
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.payloads import Payloads, random_text
 from swarmproof.client.recording.failures import RequestFailure
@@ -120,7 +120,7 @@ class WebSocketPerformanceClient(Client):
         session.sent[request] += 1
         return True
 
-    def _session(self) -> Session:
+    def _session(self) -> ProtocolSession:
         return CountingSession(self.connection.endpoint)
 
     def _encode(self, request_id: int, request: type | None) -> tuple[int, bytes, Any]:

@@ -12,7 +12,7 @@ from typing import Any, ClassVar, Final, Literal
 import orjson
 
 from swarmproof.client.base import Client
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.recording.failures import RequestFailure, ServerRefused
 from swarmproof.protocols.websocket import Closed
@@ -54,7 +54,7 @@ class WebSocketSecurityClient(WebSocketEchoClient):
         """Send a text that must be refused for its content. False when it was not, or failed otherwise."""
         return self.perform("forbidden text", FORBIDDEN_CONTENT) is not None
 
-    def _session(self) -> Session:
+    def _session(self) -> ProtocolSession:
         return SecuritySession(self.connection.endpoint, self.has_ids)
 
     def _encode(self, request_id: int, request: type | Literal["forbidden content"]) -> tuple[int, bytes, Any]:

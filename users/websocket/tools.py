@@ -19,7 +19,7 @@ from swarmproof.client.base import Client
 from swarmproof.client.calls.answers import Answer
 from swarmproof.client.calls.client import CallClient
 from swarmproof.client.connections.hooks import PushHooks
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.recording.expectations import ANY
 from swarmproof.client.recording.failures import RequestFailure, ServerError
@@ -133,7 +133,7 @@ class WebSocketToolsClient(CallClient):
         answer = self.perform(tool, (tool, arguments, wanted))
         return None if answer is None else str(answer.result.outputs[0]["text"])
 
-    def _session(self) -> Session:
+    def _session(self) -> ProtocolSession:
         return ToolSession(self.connection.endpoint, self.session_id, self._token)
 
     def _encode(self, request_id: int, request: Any) -> tuple[str, bytes, Any]:

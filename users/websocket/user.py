@@ -8,7 +8,7 @@ from typing import Any, ClassVar, Final
 from websockets.frames import CloseCode
 
 from swarmproof.client.base import BaseClient
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.recording.failures import ConnectionLost
 from swarmproof.client.user import ProtocolUser, endpoint_of, with_tls
@@ -48,7 +48,7 @@ def uri_of(endpoint: Endpoint) -> str:
     return f"{'wss' if endpoint.tls else 'ws'}://{endpoint.address}{endpoint.path or '/'}"
 
 
-class WebSocketSession(Session):
+class WebSocketSession(ProtocolSession):
     """One WebSocket connection: handshake, messages, pongs, close. A subclass reads messages as replies."""
 
     def __init__(self, endpoint: Endpoint) -> None:

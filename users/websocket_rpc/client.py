@@ -10,7 +10,7 @@ from typing import Any, Final, NamedTuple, cast
 lazy from locust import User
 
 from swarmproof.client.calls.silence import SilenceHint
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.recording.expectations import ANY
 from swarmproof.client.recording.failures import RequestFailure, ServerError
@@ -108,7 +108,7 @@ class WebSocketRpcClient(JsonCallClient):
         is_malformed = self._check_shape(name, reply) is not None
         return super().as_push(name, ErrorReply(reply.request_id, SHAPE) if is_malformed else reply.as_message())
 
-    def _session(self) -> Session:
+    def _session(self) -> ProtocolSession:
         return RpcSession(self.connection.endpoint, self.dialect, self.dialects_seen)
 
     def _encode(self, request_id: int, request: tuple[Any, ...]) -> tuple[str, bytes, Any]:

@@ -16,7 +16,7 @@ import orjson
 
 from swarmproof.client.engine.descriptors import RECV_BYTES
 from swarmproof.client.engine.fast_path import FastPath, Times
-from swarmproof.client.engine.state import Columns, Request
+from swarmproof.client.engine.state import Columns, EngineRequest
 from swarmproof.client.engine.stream import StreamConnection
 from swarmproof.client.payloads import POOL_BYTES, STRIDE, shared_cursor, text_pool
 from swarmproof.client.recording.statistics import Tally
@@ -256,7 +256,7 @@ class WebSocketRpcEngineConnection(StreamConnection):
     def start_of(self, place: int) -> int:
         return sum(note[4] for note in self._notes[:place])
 
-    def unmake(self, due: bytes, notes: Any) -> list[Request]:
+    def unmake(self, due: bytes, notes: Any) -> list[EngineRequest]:
         self._is_plain = self.at_boundary()  # the parser may know of a reply that has begun
         seen = self.client.dialects_seen
         seen.chosen |= self.has_answered and not seen.other  # the session has not seen the streamed replies
@@ -272,13 +272,13 @@ class WebSocketRpcEngineConnection(StreamConnection):
 
     # -- the map: requests ---------------------------------------------------------------------------------------
 
-    def next_request(self, intended_ns: int) -> Request:
+    def next_request(self, intended_ns: int) -> EngineRequest:
         method, values, _ = self._fast_path.draw()
         return self._request(method, values, intended_ns)
 
-    def _request(self, method: str, values: tuple[Any, ...], intended_ns: int) -> Request:
+    def _request(self, method: str, values: tuple[Any, ...], intended_ns: int) -> EngineRequest:
         params = _params(method, values)
-        request = Request(method, (method, params), 0, intended_ns)
+        request = EngineRequest(method, (method, params), 0, intended_ns)
         if method == "echo":
             request.foretold = params
         elif method == "add":
@@ -287,7 +287,7 @@ class WebSocketRpcEngineConnection(StreamConnection):
             request.foretold = _NOTHING_FORETOLD
         return request
 
-    def encode(self, request: Request) -> tuple[Any, bytes, Any]:
+    def encode(self, request: EngineRequest) -> tuple[Any, bytes, Any]:
         wire_id = f"{self.next_id():016x}"
         method, params = request.what
         text = self._fast_path.writers[method].encode(wire_id.encode(), orjson.dumps(params))
@@ -314,7 +314,7 @@ class WebSocketRpcEngineConnection(StreamConnection):
                     oldest = None  # the first reply tells
                 result = message["result"]
                 if (
-                    type(request) is Request
+                    type(request) is EngineRequest
                     and message[mark] == mark_value
                     and forbidden not in message
                     and (len(message) == 3 or len(text) <= _SHALLOW_BYTES or load_json(text))  # raises if too deep

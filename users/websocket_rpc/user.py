@@ -17,7 +17,7 @@ from typing import Any, ClassVar, Final
 from swarmproof.client.base import Client
 from swarmproof.client.connections.hooks import PushHooks
 from swarmproof.client.engine.connection import EngineConnection
-from swarmproof.client.engine.state import Request
+from swarmproof.client.engine.state import EngineRequest
 from swarmproof.load import options
 from swarmproof.users.websocket.user import WebSocketUser
 from swarmproof.users.websocket_rpc.client import WebSocketRpcClient
@@ -74,6 +74,6 @@ class CompressedRpcEngineConnection(EngineConnection):
 
     first_name = "echo"
 
-    def next_request(self, intended_ns: int) -> Request:
+    def next_request(self, intended_ns: int) -> EngineRequest:
         method, params = self.client.user.next_call()
-        return Request(method, (method, params), 0, intended_ns)
+        return EngineRequest(method, (method, params), 0, intended_ns)

@@ -8,9 +8,9 @@ from typing import Any, Protocol
 
 from gevent.event import Event
 
-from swarmproof.client.calls.backlogs import Arrival, Backlog
+from swarmproof.client.calls.backlogs import Arrival, PushBacklog
 from swarmproof.client.calls.pushes import PushedClient, PushFlood
-from swarmproof.client.connections.call import Call
+from swarmproof.client.connections.call import PendingCall
 from swarmproof.client.connections.opening import CLOSED_BY_SERVER
 from swarmproof.client.recording.expectations import ANY, is_match
 from swarmproof.client.recording.failures import ConnectionLost, ReplyTimeout, RequestFailure, allow_error
@@ -84,13 +84,15 @@ class LongExchange:
         if answer is not None and answer.match_for is not None and not has_reply:
             raise TypeError("match_for= needs a reply, which this message does not get; use match=")
         self._client, self._answer, self._is_stream, self._has_reply = client, answer, is_stream, has_reply
-        self._candidates = Backlog(client.inbox.limit_bytes)
+        self._candidates = PushBacklog(client.inbox.limit_bytes)
         self._arrived = Event()
         self.session: Any = None
         #: Set if only the replies to this id can be the answer.
         self._stream: Any = None
 
-    def run(self, name: str, data: bytes, call: Call, sent: Any, expect: Any) -> tuple[Reply, RequestFailure | None]:
+    def run(
+        self, name: str, data: bytes, call: PendingCall, sent: Any, expect: Any
+    ) -> tuple[Reply, RequestFailure | None]:
         """Return the final message and why it fails, if it does. Sets the times of `call`. Raises RequestFailure."""
         client, answer, request_id = self._client, self._answer, call.request_id
         connection = client.connection
@@ -137,7 +139,7 @@ class LongExchange:
             self._candidates.add(arrival)
             self._arrived.set()
 
-    def _wait(self, answer: Answer, match: Any, call: Call) -> Push:
+    def _wait(self, answer: Answer, match: Any, call: PendingCall) -> Push:
         connection, candidates = self._client.connection, self._candidates
         deadline_ns = call.call_ns + int((answer.timeout or self._client.timeout_s) * NS_PER_S)
         replied_ns, call.return_ns = call.return_ns, 0

@@ -29,7 +29,7 @@ class Arrival:
         return name in (None, self.push.name) and stream in (None, self.push.stream)
 
 
-class Backlog:
+class PushBacklog:
     """The queue of one consumer. It takes nothing after an overflow, so it never hides a gap."""
 
     __slots__ = ("_free_bytes", "arrivals", "has_overflowed")

@@ -11,7 +11,7 @@ lazy from locust import User
 from swarmproof.client.calls.answers import Answer, LongExchange
 from swarmproof.client.calls.checking import CheckingClient
 from swarmproof.client.calls.pushes import Inbox, Pushes
-from swarmproof.client.connections.call import Call
+from swarmproof.client.connections.call import PendingCall
 from swarmproof.client.connections.connection_counts import note_expected_pushes
 from swarmproof.client.connections.opening import CLOSED_BY_SERVER
 from swarmproof.client.connections.transport import Endpoint
@@ -236,7 +236,7 @@ class CallClient(CheckingClient):
             super().set_up()
         finally:
             release.stop()
-            self._call, self.last_sent_ns = Call(), before_ns
+            self._call, self.last_sent_ns = PendingCall(), before_ns
         self.inbox.release_greetings()
 
     def close(self) -> None:

@@ -9,7 +9,7 @@ from typing import Any, Final, Protocol, Self
 import gevent
 from gevent.event import Event
 
-from swarmproof.client.calls.backlogs import Arrival, Backlog, UnreadPushes
+from swarmproof.client.calls.backlogs import Arrival, PushBacklog, UnreadPushes
 from swarmproof.client.connections.base import BaseConnection
 from swarmproof.client.connections.connector import Connector
 from swarmproof.client.recording.failures import RequestFailure, ServerError, SetupFailed, UserCodeRaised
@@ -83,7 +83,7 @@ class Pushes:
         self._client, self._name, self._stream = client, name, stream
         self._deadline_ns = None if timeout_s is None else monotonic_ns() + int(timeout_s * 1e9)
         self._session = session or getattr(client.connection, "session", None)
-        self._backlog = Backlog(client.inbox.limit_bytes)
+        self._backlog = PushBacklog(client.inbox.limit_bytes)
         self._arrived = Event()
         self._is_closed = self._was_read = False
         #: What it listens to: a name of pushes, a subscription, or None for everything.
@@ -198,7 +198,7 @@ class Inbox:
         #: The subscriptions of `on_connect`. The server may reject one after that has returned.
         self._setup_streams: tuple[Any, ...] = ()
         #: What arrives before `on_connect` has begun, which may set attributes for `on_push`. None afterwards.
-        self._greetings: Backlog | None = None
+        self._greetings: PushBacklog | None = None
         self._previous_ns = self._behind_since_ns = self._unchecked_bytes = self._trimmed_at_id = self._share_bytes = 0
         #: When each row last had a push. The limit of request names bounds their number.
         self._previous_by_row: dict[str, int] = {}
@@ -298,7 +298,7 @@ class Inbox:
             self._session, self._setup_streams = connection.session, ()
             self._previous_ns, self._behind_since_ns = connection.opened_ns, 0
             self._previous_by_row = dict.fromkeys(self._previous_by_row, connection.opened_ns)
-            self._greetings = Backlog(self.limit_bytes) if connector.has_on_connect else None
+            self._greetings = PushBacklog(self.limit_bytes) if connector.has_on_connect else None
 
     def _record(self, arrival: Arrival) -> None:
         client, push, now_ns = self._client, arrival.push, arrival.at_ns

@@ -5,8 +5,8 @@
     exchange()  sends a request, and waits until a subclass wakes the caller with the reply or a failure
     close()     ends the session, and reads a moment longer to see duplicate or late replies
 
-Subclasses do the reading: `Connection` (connection.py) in gevent's event loop, and `EngineConnection`
-(engine/connection.py) in the engine. A message that matches no request goes to the `Router` (routing.py).
+Subclasses do the reading: `GeventConnection` (connection.py) in gevent's event loop, and `EngineConnection`
+(engine/connection.py) in the engine. A message that matches no request goes to the `MessageRouter` (routing.py).
 """
 
 import socket
@@ -19,7 +19,7 @@ from gevent import get_hub, getcurrent
 from gevent.event import Event
 from greenlet import greenlet
 
-from swarmproof.client.connections.call import Call
+from swarmproof.client.connections.call import PendingCall
 from swarmproof.client.connections.failover import Failover
 from swarmproof.client.connections.opening import (
     CLOSED_BY_SERVER,
@@ -30,8 +30,8 @@ from swarmproof.client.connections.opening import (
     open_once,
 )
 from swarmproof.client.connections.request_ids import IdSpace, request_ids
-from swarmproof.client.connections.routing import Router
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.routing import MessageRouter
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.strays import OnStray, Strays
 from swarmproof.client.connections.transport import Endpoint, TlsFilter
 from swarmproof.client.recording.failures import (
@@ -120,7 +120,7 @@ class BaseConnection:
     def __init__(
         self,
         endpoint: Endpoint,
-        new_session: Callable[[], Session],
+        new_session: Callable[[], ProtocolSession],
         *,
         timeout_s: float = REPLY_TIMEOUT_S,
         on_stray: OnStray | None = None,
@@ -137,7 +137,7 @@ class BaseConnection:
         self.is_ready = False
         #: Takes a push, its approximate size, and whether a request was waiting when it was read.
         self.on_push: Callable[[Push, int, bool], None] | None = None
-        self.session: Session
+        self.session: ProtocolSession
         self._new_session = new_session
         self.on_stray = on_stray
         self.kernel_times = kernel_times
@@ -160,7 +160,9 @@ class BaseConnection:
         self.writing = False  # something is kept in `unsent`
         self._out: list[bytes] = []  # what callers send while it is corked
         self._corked = False
-        self._woken: Iterable[Call] = ()  # while it is corked, an iterator over the callers that have yet to go on
+        self._woken: Iterable[
+            PendingCall
+        ] = ()  # while it is corked, an iterator over the callers that have yet to go on
         self._timer_runs = False
 
     @property
@@ -280,11 +282,11 @@ class BaseConnection:
         if opened.replies:
             self._dispatch(opened.replies)
 
-    def start_on(self, raw: _socket.socket, tls: TlsFilter | None, session: Session) -> None:
+    def start_on(self, raw: _socket.socket, tls: TlsFilter | None, session: ProtocolSession) -> None:
         """Take over a socket that was connected elsewhere."""
         self._start(raw, tls, session)
 
-    def _start(self, raw: _socket.socket, tls: TlsFilter | None, session: Session) -> None:
+    def _start(self, raw: _socket.socket, tls: TlsFilter | None, session: ProtocolSession) -> None:
         """This socket is connected, and its session ready: requests may go."""
         if self.failover is not None:
             self.failover.on_connected(self.endpoint.address)
@@ -297,12 +299,12 @@ class BaseConnection:
         self.session = session
         self._receive = session.receive_data
         # Most protocols never speak by themselves: they are not asked on every recv.
-        self._output = session.output if type(session).output is not Session.output else None
+        self._output = session.output if type(session).output is not ProtocolSession.output else None
         self._by_id = session.matches_by_id
         self.tls_filter = tls
         self._lane, self._id = self.ids.new_lane()
         self._strays = Strays(session, self.ids, self._lane, self.label, self.on_stray)
-        self.router: Router = Router(self._pending, self._strays)
+        self.router: MessageRouter = MessageRouter(self._pending, self._strays)
         self.sock = raw
         self.sock_send = raw.send
         # `_now` is when what was read last had come, if the kernel tells, or the present.
@@ -382,7 +384,7 @@ class BaseConnection:
         request_id = self._id = (self._id + self._id_step) & self._id_mask
         return request_id
 
-    def exchange(self, request_id: Any, data: bytes, call: Call) -> Any:
+    def exchange(self, request_id: Any, data: bytes, call: PendingCall) -> Any:
         """Send `data` and wait for the reply with `request_id`; only while open, `call` is the caller's own.
 
         Sets `call.call_ns` before the first byte and `call.return_ns` when the reply is there (or the wait is
@@ -448,7 +450,7 @@ class BaseConnection:
             self._strays.cancelled(request_id)
         else:
             # Its reply still comes in its turn: an empty call waits for it.
-            self._pending[request_id] = empty = Call()
+            self._pending[request_id] = empty = PendingCall()
             empty.request_id, empty.call_ns = request_id, call.call_ns
 
     def ends_at_timeout(self, call_ns: int) -> bool:

@@ -5,10 +5,10 @@ from typing import TYPE_CHECKING, Any
 
 from gevent import getcurrent
 
-from swarmproof.client.connections.call import Call
-from swarmproof.client.connections.connection import RECV_BYTES, Connection
+from swarmproof.client.connections.call import PendingCall
+from swarmproof.client.connections.connection import RECV_BYTES, GeventConnection
 from swarmproof.client.connections.opening import loss
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.transport import TlsFilter
 from swarmproof.client.recording.failures import ConnectionLost
 from swarmproof.load.scheduling.timing.departures import MOST_TOGETHER, departures_of_this_thread
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     import _socket
 
 
-class BatchedConnection(Connection):
+class BatchedConnection(GeventConnection):
     """See `Departures`. A later `send` may overtake a request, so messages must not share compression state."""
 
     __slots__ = ("_departures",)
@@ -26,14 +26,14 @@ class BatchedConnection(Connection):
         super()._reset()
         self._departures = departures_of_this_thread()
 
-    def _start(self, raw: _socket.socket, tls: TlsFilter | None, session: Session) -> None:
+    def _start(self, raw: _socket.socket, tls: TlsFilter | None, session: ProtocolSession) -> None:
         super()._start(raw, tls, session)
-        has_shortcut = type(session).read_single_reply is not Session.read_single_reply
+        has_shortcut = type(session).read_single_reply is not ProtocolSession.read_single_reply
         if has_shortcut and tls is None and not self.kernel_times:
             self._readable.stop()
             self._readable.start(self._read_single_reply)
 
-    def exchange(self, request_id: Any, data: bytes, call: Call) -> Any:
+    def exchange(self, request_id: Any, data: bytes, call: PendingCall) -> Any:
         if self.unsent or not self.is_open:
             self._wait_until_sent()
         caller = call.greenlet = getcurrent()
@@ -90,7 +90,7 @@ class BatchedConnection(Connection):
         elif len(woken) >= MOST_TOGETHER:
             departures.go_on()
 
-    def _wake(self, calls: list[Call]) -> None:
+    def _wake(self, calls: list[PendingCall]) -> None:
         departures = self._departures
         woken = departures.woken
         for call in calls:

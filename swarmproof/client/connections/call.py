@@ -7,7 +7,7 @@ from typing import Any
 from swarmproof.client.recording.failures import RequestFailure
 
 
-class Call:
+class PendingCall:
     """Used again for each request of one caller: it has at most one under way."""
 
     __slots__ = ("call_ns", "error", "first_byte_ns", "greenlet", "reply", "request_id", "return_ns")
@@ -41,7 +41,7 @@ class Call:
             greenlet.switch()
 
 
-def fail_all(failed: Sequence[tuple[Call, Any, RequestFailure]]) -> None:
+def fail_all(failed: Sequence[tuple[PendingCall, Any, RequestFailure]]) -> None:
     """Wake many callers, each with its own failure; only from the event loop."""
     for call, request_id, failure in failed:
         call.fail(request_id, failure)

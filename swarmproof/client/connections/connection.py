@@ -20,9 +20,9 @@ from time import monotonic_ns
 from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.client.connections.base import AFTER_TIMEOUT, DRAIN_S, MAX_UNSENT_BYTES, BaseConnection
-from swarmproof.client.connections.call import Call, fail_all
+from swarmproof.client.connections.call import PendingCall, fail_all
 from swarmproof.client.connections.opening import loss, tls_loss
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.transport import TlsFilter
 from swarmproof.client.recording.failures import ConnectionLost, ReplyTimeout, RequestFailure, UserCodeRaised
 from swarmproof.core.units import NS_PER_S
@@ -31,7 +31,7 @@ from swarmproof.load.scheduling.timing.due_timer import somebody_is_awaited
 if TYPE_CHECKING:
     import _socket
 
-__all__ = ["MAX_UNSENT_BYTES", "Call", "Connection"]
+__all__ = ["MAX_UNSENT_BYTES", "GeventConnection", "PendingCall"]
 
 # One recv: the kernel's default receive buffer holds about twice this much; larger replies take several.
 RECV_BYTES: Final = 65_536
@@ -41,7 +41,7 @@ PING_TIMEOUT: Final = "ping timeout: the server stopped sending pings"
 _READ, _WRITE = 1, 2  # libev's event mask
 
 
-class Connection(BaseConnection):
+class GeventConnection(BaseConnection):
     """A connection to `endpoint` that comes back: each `open` dials anew with a fresh session.
 
     `timeout_s` bounds the wait for each reply. With `kernel_times` the kernel says when one came, if it can. Used by
@@ -50,7 +50,7 @@ class Connection(BaseConnection):
 
     __slots__ = ("_chatter_bytes", "_error_source", "_partial_bytes", "_ping_timer", "_readable", "_timer", "_writable")
 
-    def _start(self, raw: _socket.socket, tls: TlsFilter | None, session: Session) -> None:
+    def _start(self, raw: _socket.socket, tls: TlsFilter | None, session: ProtocolSession) -> None:
         super()._start(raw, tls, session)
         self._error_source = session.error_source
         self._chatter_bytes = self._partial_bytes = 0
@@ -137,14 +137,14 @@ class Connection(BaseConnection):
         else:
             self.send(data)
 
-    def _match(self, replies: Any, read_bytes: int = 0) -> list[Call]:
+    def _match(self, replies: Any, read_bytes: int = 0) -> list[PendingCall]:
         """The check of the id: give each reply to the waiting request with that id, and return those requests.
 
         The router reports a reply whose id is unknown, or was already answered, as a violation.
         """
         timed, pending = self._timed, self._pending
         now_ns = monotonic_ns() if timed is None else self._now()
-        calls: list[Call] = []
+        calls: list[PendingCall] = []
         for reply in replies:
             call = pending.pop(reply.request_id, None)
             if call is None:
@@ -162,7 +162,7 @@ class Connection(BaseConnection):
             self._answered_call_ns = calls[-1].call_ns
         return calls
 
-    def _wake(self, calls: list[Call]) -> None:
+    def _wake(self, calls: list[PendingCall]) -> None:
         """Let these callers go on, corked. One that makes its next request wakes the next caller itself."""
         self._corked = True
         self._woken = woken = iter(calls)
@@ -229,7 +229,9 @@ class Connection(BaseConnection):
 
     # -- the end ---------------------------------------------------------------------------------------------
 
-    def _fail_all(self, pending: dict[Any, Call], failure: RequestFailure, oldest: RequestFailure | None) -> None:
+    def _fail_all(
+        self, pending: dict[Any, PendingCall], failure: RequestFailure, oldest: RequestFailure | None
+    ) -> None:
         if pending:
             failed = [(call, request_id, failure) for request_id, call in pending.items()]
             if oldest is not None:

@@ -5,7 +5,7 @@ from time import monotonic_ns
 from typing import TYPE_CHECKING
 
 from swarmproof.client.connections.hooks import defines
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.recording.failures import ConnectionLost, ServerRefused
 from swarmproof.client.recording.servers_words import servers_words
 from swarmproof.core.units import NS_PER_S
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 @bookkeeping
-def count_connection(user: User, session: Session) -> None:
+def count_connection(user: User, session: ProtocolSession) -> None:
     """Count a connection that is ready for the user's tasks, and later its end. Lanes may report the same one."""
     if session.on_end is None and (class_name := _class_in_load(user)):
         account = _account(class_name)
@@ -41,7 +41,7 @@ def note_expected_pushes(user: User) -> None:
 
 
 @bookkeeping
-def _count_end(class_name: str, session: Session) -> None:
+def _count_end(class_name: str, session: ProtocolSession) -> None:
     account, second, failure = _account(class_name), monotonic_ns() // NS_PER_S, session.ended_by
     if session.is_leaving:
         account.closed[second] += 1

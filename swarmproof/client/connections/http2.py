@@ -10,9 +10,9 @@ from gevent import getcurrent
 from gevent.event import Event
 
 from swarmproof.client.connections.base import AFTER_MALFORMED
-from swarmproof.client.connections.connection import RECV_BYTES, Connection
+from swarmproof.client.connections.connection import RECV_BYTES, GeventConnection
 from swarmproof.client.connections.opening import CLOSED_BY_SERVER, loss, tls_loss
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.strays import OnStray
 from swarmproof.client.connections.transport import Endpoint, TlsFilter
 from swarmproof.client.recording.failures import (
@@ -58,7 +58,7 @@ class StreamReset(ConnectionLost):
         self.code = code
 
 
-class Exchange(Http2Stream):
+class Http2Exchange(Http2Stream):
     """One request on a connection. A subclass adds `on_head`, `on_data`, `on_end` and the three methods below.
 
     Its greenlet calls `wait` until what it needs is there; the `on_` methods call `notify`.
@@ -119,7 +119,7 @@ class Exchange(Http2Stream):
         self.on_failure(StreamReset("the response ended before its length") if is_cut else self.violation(error))
 
 
-class Http2Connection(Connection):
+class Http2Connection(GeventConnection):
     """It is opened once, by `establish`. `on_room` is called when a stream may have become free, or it has ended.
 
     If it `hurries`, its tasks go on and its requests leave together with those of other connections (`Departures`).
@@ -149,16 +149,16 @@ class Http2Connection(Connection):
         kernel_times: bool,
         hurries: bool = False,
     ) -> None:
-        super().__init__(endpoint, Session, timeout_s=timeout_s, on_stray=on_stray, kernel_times=kernel_times)
+        super().__init__(endpoint, ProtocolSession, timeout_s=timeout_s, on_stray=on_stray, kernel_times=kernel_times)
         self.protocol = ClientProtocol()
         #: When the bytes that were read last had arrived.
         self.heard_ns = 0
-        self.notified: list[Exchange] = []
+        self.notified: list[Http2Exchange] = []
         #: Whether the server closed it before its requests had reached the server.
         self.was_closed_idle = False
         self._departures = departures_of_this_thread() if hurries else None
         self.woken = None if self._departures is None else self._departures.woken
-        self._leaving: list[Exchange] = []  # those that wait for the departures
+        self._leaving: list[Http2Exchange] = []  # those that wait for the departures
         self._on_room = on_room
         self._due_ns = _NEVER
         self._ended_by = ""
@@ -168,7 +168,7 @@ class Http2Connection(Connection):
         """Exchange settings, so that no request goes to a server that cannot take it. Raises ConnectFailed."""
         established = self._is_established
         assert established is not None
-        self._start(sock, tls, Session())
+        self._start(sock, tls, ProtocolSession())
         try:
             self.send(OPENING)
             if not established.wait(timeout_s):
@@ -191,7 +191,7 @@ class Http2Connection(Connection):
 
     # -- requests ---------------------------------------------------------------------------------------------------
 
-    def begin(self, exchange: Exchange, block: bytes, body: bytes, timeout_ns: int, *, ends: bool = True) -> None:
+    def begin(self, exchange: Http2Exchange, block: bytes, body: bytes, timeout_ns: int, *, ends: bool = True) -> None:
         """Send a request; only while it `has_room`. A `timeout_ns` of 0 sets no deadline."""
         exchange.connection = self
         exchange.waiter = None
@@ -210,7 +210,7 @@ class Http2Connection(Connection):
                 departures.soon()
         self._leaving.append(exchange)
 
-    def set_deadline(self, exchange: Exchange, deadline_ns: int) -> None:
+    def set_deadline(self, exchange: Http2Exchange, deadline_ns: int) -> None:
         """For an open request that had none."""
         exchange.deadline_ns = deadline_ns
         if deadline_ns < self._due_ns:
@@ -229,7 +229,7 @@ class Http2Connection(Connection):
                 self._leaving.clear()
             self.send(data)
 
-    def cancel(self, exchange: Exchange) -> None:
+    def cancel(self, exchange: Http2Exchange) -> None:
         """Give up a request, if it has not ended."""
         protocol = self.protocol
         if protocol.streams.get(exchange.id) is exchange:
@@ -238,7 +238,7 @@ class Http2Connection(Connection):
                 protocol.retire()  # the connection may be dead without a sign
             self.event_loop.run_callback(self.settle)  # also called while a frame is being read
 
-    def resume(self, exchange: Exchange) -> None:
+    def resume(self, exchange: Http2Exchange) -> None:
         self.protocol.resume(exchange)
         self.flush()
 
@@ -329,7 +329,7 @@ class Http2Connection(Connection):
         if due_ns < self._due_ns:
             self._watch(due_ns)
 
-    def _exchanges(self) -> list[Exchange]:
+    def _exchanges(self) -> list[Http2Exchange]:
         return list(self.protocol.streams.values())  # type: ignore[arg-type]  # `begin` opens no others
 
     # -- the end ----------------------------------------------------------------------------------------------------

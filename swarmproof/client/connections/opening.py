@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import gevent
 from gevent.event import AsyncResult
 
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.transport import Endpoint, TlsFilter, dial, raw_socket
 from swarmproof.client.recording.failures import ConnectFailed, SessionRefused
 from swarmproof.client.recording.servers_words import servers_words
@@ -51,7 +51,7 @@ class Opened(NamedTuple):
     replies: list[Any]
 
 
-def open_once(endpoint: Endpoint, session: Session, timeout_s: float) -> Opened:
+def open_once(endpoint: Endpoint, session: ProtocolSession, timeout_s: float) -> Opened:
     """One attempt, opening handshake included. Blocks this greenlet only. Raises ConnectFailed."""
     started_ns = monotonic_ns()
     sock, tls = dial(endpoint, timeout_s)
@@ -65,7 +65,7 @@ def open_once(endpoint: Endpoint, session: Session, timeout_s: float) -> Opened:
         sock.close()  # a no-op once its descriptor has moved
 
 
-def _shake_hands(sock: Any, tls: TlsFilter | None, session: Session, replies: list[Any]) -> None:
+def _shake_hands(sock: Any, tls: TlsFilter | None, session: ProtocolSession, replies: list[Any]) -> None:
     """The protocol's own opening, on a blocking socket."""
     try:
         opening = session.opening()
@@ -95,7 +95,7 @@ def _shake_hands(sock: Any, tls: TlsFilter | None, session: Session, replies: li
         raise ConnectFailed(f"opening handshake failed: {loss(error)}") from None
 
 
-def _refuses_as_overload(session: Session) -> bool:
+def _refuses_as_overload(session: ProtocolSession) -> bool:
     """A 503 alone does not say so, because a proxy also sends it when its server is down."""
     if (error := session.error) is None:
         return False

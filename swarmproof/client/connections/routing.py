@@ -32,7 +32,7 @@ class _RoutedConnection(Protocol):
     def last_id(self) -> int: ...
 
 
-class Router:
+class MessageRouter:
     """Belongs to one session. `pending` is the connection's live map of waiting requests, oldest first."""
 
     __slots__ = ("_notice", "_pending", "_strays", "_unclaimed", "has_posted")

@@ -16,7 +16,7 @@ from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.records.measurements.violations import SHAPE, UNKNOWN_ID
 
 
-class Reply(Protocol):
+class IdentifiedReply(Protocol):
     """The least that a reply has."""
 
     @property
@@ -31,7 +31,7 @@ class Codec(Protocol):
     def receive_data(self, data: bytes) -> Sequence[Any]: ...
 
 
-class Session:
+class ProtocolSession:
     """Protocol state of one connection. The defaults suit a protocol without opening, closing or own chatter."""
 
     #: May requests be sent? False until an opening handshake is through.
@@ -68,7 +68,7 @@ class Session:
     #: The server has ended the connection because of its rate limit or its capacity.
     is_overloaded: bool = False
     #: Called once, when the connection has ended.
-    on_end: Callable[[Session], None] | None = None
+    on_end: Callable[[ProtocolSession], None] | None = None
 
     @property
     def error_source(self) -> Any:
@@ -122,7 +122,7 @@ class Session:
         return redact(repr(reply)[:1024]).encode()[:256]
 
 
-class CodecSession(Session):
+class CodecSession(ProtocolSession):
     """A session that is just a codec."""
 
     def __init__(self, codec: Codec) -> None:

@@ -19,7 +19,7 @@ from time import monotonic_ns
 from typing import Any, Final
 
 from swarmproof.client.connections.request_ids import SMALL_BITS, IdSpace
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.streams import Streams
 from swarmproof.client.recording.stray import Stray
 from swarmproof.protocols.calls.messages import Push, is_error_without_id
@@ -37,7 +37,7 @@ class Strays:
 
     __slots__ = ("_cancelled", "_ids", "_on_stray", "_overdue", "label", "lane", "session", "streams")
 
-    def __init__(self, session: Session, ids: IdSpace, lane: int, label: str, on_stray: OnStray | None) -> None:
+    def __init__(self, session: ProtocolSession, ids: IdSpace, lane: int, label: str, on_stray: OnStray | None) -> None:
         self.session = session
         self.lane = lane
         self.label = label

@@ -7,8 +7,8 @@ The user's greenlet runs no tasks. It connects, sleeps until the connection is l
 Its `slots` decide when a request may be sent or retried (`client.engine.slots`).
 
 The scenario's own code may call the client meanwhile, in `on_start`, `on_stop` or a greenlet that it started
-(`exchange`, `post`): such a request goes out between the engine's and waits in the same pending map, as a `Call` among
-`Request`s. The engine reads its reply and has the event loop wake whoever asked.
+(`exchange`, `post`): such a request goes out between the engine's and waits in the same pending map, as a `PendingCall`
+among `EngineRequest`s. The engine reads its reply and has the event loop wake whoever asked.
 """
 
 import os
@@ -21,13 +21,13 @@ from gevent.lock import BoundedSemaphore
 
 from swarmproof.client.base import BUSY_BACKOFF_MAX_S, BUSY_BACKOFF_S, BUSY_RETRIES, Busy, Client
 from swarmproof.client.connections.base import AFTER_TIMEOUT, DRAIN_S, MAX_UNSENT_BYTES, BaseConnection
-from swarmproof.client.connections.call import Call, fail_all
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.call import PendingCall, fail_all
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.transport import TlsFilter
 from swarmproof.client.engine.descriptors import BY_DESCRIPTOR, through_tls
 from swarmproof.client.engine.loop import Engine
 from swarmproof.client.engine.slots import MAX_FAILURES, Slots
-from swarmproof.client.engine.state import Ready, Request
+from swarmproof.client.engine.state import EngineRequest, Ready
 from swarmproof.client.engine.turns import Turns
 from swarmproof.client.recording.failures import (
     ConnectFailed,
@@ -99,7 +99,7 @@ class EngineConnection(BaseConnection):
 
     # -- what a protocol defines ---------------------------------------------------------------------------------
 
-    def next_request(self, intended_ns: int) -> Request:
+    def next_request(self, intended_ns: int) -> EngineRequest:
         """Return the next request to send."""
         raise NotImplementedError
 
@@ -109,25 +109,25 @@ class EngineConnection(BaseConnection):
     def opened(self) -> None:
         """A fresh session begins."""
 
-    def encode(self, request: Request) -> tuple[Any, bytes, Any]:
+    def encode(self, request: EngineRequest) -> tuple[Any, bytes, Any]:
         """As `Client._encode`: the id as the reply will name it, the bytes, what the check needs."""
         encoded: tuple[Any, bytes, Any] = self.client.encode_for_engine(self.next_id(), request.what)
         return encoded
 
-    def check(self, request: Request, reply: Any) -> RequestFailure | None:
+    def check(self, request: EngineRequest, reply: Any) -> RequestFailure | None:
         """As `Client._check`."""
         failure: RequestFailure | None = self.client.check_for_engine(
             request.request_id, request.name, reply, request.expected
         )
         return failure
 
-    def retry_after_s(self, request: Request, failure: RequestFailure) -> float | None:
+    def retry_after_s(self, request: EngineRequest, failure: RequestFailure) -> float | None:
         """How long to wait before this request is tried again; None: it has failed."""
         if isinstance(failure, Busy) and request.tries < BUSY_RETRIES:
             return min(BUSY_BACKOFF_S * 2.0**request.tries, BUSY_BACKOFF_MAX_S)
         return None
 
-    def succeeded(self, request: Request, return_ns: int) -> None:
+    def succeeded(self, request: EngineRequest, return_ns: int) -> None:
         """Count a request that was answered as it should be."""
         self.told_breaker(1, request.caller)
         tally = self.tally(request.name, 0)  # one for all lengths, of which there may be any number
@@ -221,7 +221,7 @@ class EngineConnection(BaseConnection):
         self.move_to_pending()
         self.slots.cancel_all()
         for request_id, request in list(self._pending.items()):
-            if type(request) is Request:  # what on_stop asks is still answered
+            if type(request) is EngineRequest:  # what on_stop asks is still answered
                 self._cancel(request_id, request)
         self.recording.statistics.flush()
 
@@ -232,7 +232,7 @@ class EngineConnection(BaseConnection):
         with dialling:
             super()._dial(timeout_s)
 
-    def _start(self, raw: _socket.socket, tls: TlsFilter | None, session: Session) -> None:
+    def _start(self, raw: _socket.socket, tls: TlsFilter | None, session: ProtocolSession) -> None:
         if self.failover is not None:  # requests are counted by node, and these are the previous node's
             self.slots.fail_lost_at_once()
             self._tallies.clear()
@@ -296,9 +296,9 @@ class EngineConnection(BaseConnection):
         if out:
             self.send(out)
 
-    def sent_requests(self) -> list[Request]:
+    def sent_requests(self) -> list[EngineRequest]:
         """Return the engine's requests in the pending map, without the script's calls."""
-        return [request for request in self._pending.values() if type(request) is Request]
+        return [request for request in self._pending.values() if type(request) is EngineRequest]
 
     def _outgoing(self) -> bytes:
         """The bytes of the requests that may go now."""
@@ -373,7 +373,7 @@ class EngineConnection(BaseConnection):
             request = pending.pop(reply.request_id, None)
             if request is None:
                 request = self.router.route(self, reply)
-            if type(request) is not Request:
+            if type(request) is not EngineRequest:
                 if request is not None:  # a call of the script
                     self._answer(request, reply, now_ns)
                 continue
@@ -420,7 +420,7 @@ class EngineConnection(BaseConnection):
             failures += 1
             del pending[request_id]
             self._strays.overdue(request_id, request.call_ns, self._answered_call_ns)
-            if type(request) is Request:
+            if type(request) is EngineRequest:
                 self.slots.fail(request, ReplyTimeout(), now_ns)
             else:
                 self._fail_call(request, ReplyTimeout())
@@ -433,7 +433,7 @@ class EngineConnection(BaseConnection):
 
     # -- calls that the script makes -------------------------------------------------------------------------------
 
-    def exchange(self, request_id: Any, data: bytes, call: Call) -> Any:
+    def exchange(self, request_id: Any, data: bytes, call: PendingCall) -> Any:
         """As a scripted user's connection. Raises LocalProtocolError in the engine's own greenlet."""
         if getcurrent() is self._engine.greenlet:
             raise LocalProtocolError(
@@ -445,14 +445,14 @@ class EngineConnection(BaseConnection):
     def _start_timer(self, delay_ns: int) -> None:
         self._timer_runs = True  # the engine looks for timeouts all the time
 
-    def _answer(self, call: Call, reply: Any, now_ns: int) -> None:
+    def _answer(self, call: PendingCall, reply: Any, now_ns: int) -> None:
         """Wake the caller with its reply, unless it has been stopped."""
         if call.greenlet is not None:
             self._answered_call_ns = call.call_ns
             self.event_loop.run_callback(call.answer, call.request_id, reply, max(now_ns, call.call_ns))
         self.finish_if_idle()
 
-    def _fail_call(self, call: Call, failure: RequestFailure) -> None:
+    def _fail_call(self, call: PendingCall, failure: RequestFailure) -> None:
         """Fail a request that the script made, and wake its caller."""
         self.event_loop.run_callback(fail_all, [(call, call.request_id, failure)])
 
@@ -470,7 +470,7 @@ class EngineConnection(BaseConnection):
     def _fail_all(self, pending: dict[Any, Any], failure: RequestFailure, oldest: RequestFailure | None) -> None:
         now_ns = monotonic_ns()
         for request in pending.values():
-            if type(request) is Request:
+            if type(request) is EngineRequest:
                 self.slots.lost.append((request, oldest or failure, now_ns))
             else:
                 self._fail_call(request, oldest or failure)

@@ -12,7 +12,7 @@ from time import monotonic_ns
 from typing import TYPE_CHECKING, Final
 
 from swarmproof.client.engine.loop import Engine
-from swarmproof.client.engine.state import Ready, Request
+from swarmproof.client.engine.state import EngineRequest, Ready
 from swarmproof.client.engine.turns import Turns
 from swarmproof.client.recording.failures import RequestFailure
 from swarmproof.core.units import NS_PER_S
@@ -49,11 +49,11 @@ class Slots:
     def __init__(self, connection: EngineConnection, engine: Engine, depth: int, turns: Turns) -> None:
         self._connection, self._engine, self._turns = connection, engine, turns
         self._breaker = connection.recording.breaker
-        self._backing_off: set[Request] = set()
+        self._backing_off: set[EngineRequest] = set()
         self.depth = depth
         self.ready: list[Ready] = []
         #: Requests whose failure is not recorded yet: (request, failure, time).
-        self.lost: deque[tuple[Request, RequestFailure, int]] = deque()
+        self.lost: deque[tuple[EngineRequest, RequestFailure, int]] = deque()
         #: Whether a free slot is ready at once, so that a caller may add it to `ready` without `free`.
         self.is_instant: bool = turns.instant and self._breaker is None
         self.has_begun = self.is_stopping = False
@@ -114,7 +114,7 @@ class Slots:
 
     # -- failures --------------------------------------------------------------------------------------------------
 
-    def fail(self, request: Request, failure: RequestFailure, now_ns: int) -> None:
+    def fail(self, request: EngineRequest, failure: RequestFailure, now_ns: int) -> None:
         """Record a failure and free its slot, or schedule a retry."""
         connection = self._connection
         delay_s = None if self.is_stopping else connection.retry_after_s(request, failure)
@@ -128,12 +128,12 @@ class Slots:
         self._backing_off.add(request)
         self._engine.at(now_ns + int(delay_s * NS_PER_S), partial(self._retry, request))
 
-    def _retry(self, request: Request) -> None:
+    def _retry(self, request: EngineRequest) -> None:
         if request in self._backing_off:  # not cancelled meanwhile
             self._backing_off.remove(request)
             self._connection.go([(request.intended_ns, request)])
 
-    def fail_unsent(self, request: Request | None, intended_ns: int, failure: RequestFailure) -> None:
+    def fail_unsent(self, request: EngineRequest | None, intended_ns: int, failure: RequestFailure) -> None:
         """Record that a request could not be created or encoded."""
         name, caller = (self._connection.first_name, None) if request is None else (request.name, request.caller)
         self._connection.recording.failed(name, intended_ns, 0, monotonic_ns(), failure, caller=caller)
@@ -196,6 +196,6 @@ class Slots:
         self._backing_off.clear()
 
 
-def is_new(request: Request | None) -> bool:
+def is_new(request: EngineRequest | None) -> bool:
     """Whether there has been no attempt to send this request. A stopping user does not begin it."""
     return request is None or not (request.first_call_ns or request.tries)

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 _FIRST_SIZE = 64
 
 
-class Request:
+class EngineRequest:
     """One request under way or to be tried again. `call_ns`: this attempt; `first_call_ns`: the first one."""
 
     # Defaults of the class: most requests never set these, and setting ten attributes costs as much as sending.
@@ -46,7 +46,7 @@ class Request:
 
 #: A slot that may send: when its request was meant to go, and the request if it is another attempt, or a trial of the
 #: circuit breaker's.
-Ready = tuple[int, Request | None]
+Ready = tuple[int, EngineRequest | None]
 
 
 class Batch(NamedTuple):

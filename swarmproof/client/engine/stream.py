@@ -23,7 +23,7 @@ from typing import Any
 from swarmproof.client.engine.connection import EngineConnection
 from swarmproof.client.engine.descriptors import BY_DESCRIPTOR, RECV_BYTES
 from swarmproof.client.engine.fast_path import FastPath, Times
-from swarmproof.client.engine.state import Batch, Ready, Request
+from swarmproof.client.engine.state import Batch, EngineRequest, Ready
 from swarmproof.records.service.rhythm import LONG_NS
 
 # Replies that the parser handles before the stream is tried again; doubles each time that it fails at once, so that
@@ -81,7 +81,7 @@ class StreamConnection(EngineConnection):
         """Where in the oldest batch's due bytes the reply to this one begins."""
         return number * self.unit_bytes
 
-    def unmake(self, due: bytes, notes: Any) -> list[Request]:
+    def unmake(self, due: bytes, notes: Any) -> list[EngineRequest]:
         """The requests of one batch, with request_id, what and expected set as `_issue` would."""
         raise NotImplementedError
 

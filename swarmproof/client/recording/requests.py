@@ -77,7 +77,7 @@ _UNRECORDED: Final = UserService.unrecorded()
 
 
 class _Progress(Protocol):
-    """How far a request had come: the fields of its connection's `Call`."""
+    """How far a request had come: the fields of its connection's `PendingCall`."""
 
     call_ns: int
     return_ns: int

@@ -9,8 +9,8 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from swarmproof.client.connections.connection import Connection
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.connection import GeventConnection
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.recording.failures import ConnectFailed, ReplyTimeout
 from swarmproof.core.network.addresses import Host, format_address
@@ -118,7 +118,9 @@ class EtcdKvClient(RaftKvClient):
             return reply._replace(result=NOT_LEADER) if reply.result == ERROR else reply  # both are retried
         return reply
 
-    def _connection_to(self, endpoint: Endpoint, new_session: Callable[[], Session] | None = None) -> Connection:
+    def _connection_to(
+        self, endpoint: Endpoint, new_session: Callable[[], ProtocolSession] | None = None
+    ) -> GeventConnection:
         member = self._members[endpoint.address]
         if self._login.tls is not None:
             endpoint = endpoint._replace(tls=True, context=self._login.tls.context())

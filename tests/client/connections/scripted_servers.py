@@ -6,9 +6,9 @@ from typing import Any
 
 from gevent.server import StreamServer
 
-from swarmproof.client.connections.call import Call
-from swarmproof.client.connections.connection import Connection
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.call import PendingCall
+from swarmproof.client.connections.connection import GeventConnection
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.recording.stray import Stray
 from swarmproof.protocols.envelope import Envelope, EnvelopeCodec
@@ -41,11 +41,15 @@ class Client:
     """One connection, with what it reported."""
 
     def __init__(
-        self, port: int, timeout_s: float = 5.0, new_session: Callable[[], Session] | None = None, ca_file: str = ""
+        self,
+        port: int,
+        timeout_s: float = 5.0,
+        new_session: Callable[[], ProtocolSession] | None = None,
+        ca_file: str = "",
     ) -> None:
         self.strays: list[Stray] = []
         self.codec = EnvelopeCodec()
-        self.connection = Connection(
+        self.connection = GeventConnection(
             Endpoint("127.0.0.1", port, tls=bool(ca_file), ca_file=ca_file),
             new_session or (lambda: EnvelopeSession(EnvelopeCodec())),
             timeout_s=timeout_s,
@@ -53,9 +57,11 @@ class Client:
         )
         self.connection.open(deadline_s=DEADLINE_S)
 
-    def ask(self, payload: bytes = b"x", call: Call | None = None) -> Envelope:
+    def ask(self, payload: bytes = b"x", call: PendingCall | None = None) -> Envelope:
         request_id = self.connection.next_id()
-        reply: Envelope = self.connection.exchange(request_id, self.codec.encode(request_id, payload), call or Call())
+        reply: Envelope = self.connection.exchange(
+            request_id, self.codec.encode(request_id, payload), call or PendingCall()
+        )
         assert reply.request_id == request_id
         return reply
 

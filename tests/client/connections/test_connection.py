@@ -12,9 +12,9 @@ import gevent.ssl
 import pytest
 from gevent.server import StreamServer
 
-from swarmproof.client.connections.call import Call
-from swarmproof.client.connections.connection import MAX_UNSENT_BYTES, Connection
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.call import PendingCall
+from swarmproof.client.connections.connection import MAX_UNSENT_BYTES, GeventConnection
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.recording.failures import (
     CheckFailed,
@@ -337,7 +337,7 @@ def test_connecting_is_tried_again_until_the_server_is_there() -> None:
     port = listener.getsockname()[1]
     listener.close()
     attempts: list[ConnectFailed | None] = []
-    connection = Connection(Endpoint("127.0.0.1", port), lambda: EnvelopeSession(EnvelopeCodec()))
+    connection = GeventConnection(Endpoint("127.0.0.1", port), lambda: EnvelopeSession(EnvelopeCodec()))
     opening = gevent.spawn(
         connection.open, deadline_s=DEADLINE_S, on_attempt=lambda _, __, failure: attempts.append(failure)
     )
@@ -356,7 +356,7 @@ def test_connecting_gives_up_at_its_deadline_with_the_reason() -> None:
     listener = socket.create_server(("127.0.0.1", 0))
     port = listener.getsockname()[1]
     listener.close()
-    connection = Connection(Endpoint("127.0.0.1", port), lambda: EnvelopeSession(EnvelopeCodec()))
+    connection = GeventConnection(Endpoint("127.0.0.1", port), lambda: EnvelopeSession(EnvelopeCodec()))
     with pytest.raises(ConnectFailed, match=r"^connection refused: nothing listens at the host's port$"):
         connection.open(deadline_s=0.2)
 
@@ -369,7 +369,7 @@ def test_callers_that_open_together_share_one_connection() -> None:
         echo(sock)
 
     with serving(count) as port:
-        connection = Connection(Endpoint("127.0.0.1", port), lambda: EnvelopeSession(EnvelopeCodec()))
+        connection = GeventConnection(Endpoint("127.0.0.1", port), lambda: EnvelopeSession(EnvelopeCodec()))
         gevent.joinall([gevent.spawn(connection.open) for _ in range(5)], timeout=DEADLINE_S, raise_error=True)
         assert connection.is_open
         assert len(visits) == 1
@@ -380,7 +380,7 @@ def test_when_the_one_who_connects_is_killed_the_next_in_line_connects() -> None
     listener = socket.create_server(("127.0.0.1", 0))
     port = listener.getsockname()[1]
     listener.close()
-    connection = Connection(Endpoint("127.0.0.1", port), lambda: EnvelopeSession(EnvelopeCodec()))
+    connection = GeventConnection(Endpoint("127.0.0.1", port), lambda: EnvelopeSession(EnvelopeCodec()))
     first, second = (gevent.spawn(connection.open, deadline_s=DEADLINE_S) for _ in range(2))
     gevent.sleep(0.05)
     first.kill()
@@ -409,7 +409,7 @@ class LineReply:
         self.line = line
 
 
-class LineSession(Session):
+class LineSession(ProtocolSession):
     """Replies without ids, in order."""
 
     matches_by_id = False
@@ -436,7 +436,7 @@ def test_replies_without_ids_are_matched_by_order_also_past_a_killed_caller() ->
         connection = client.connection
 
         def ask(line: bytes) -> bytes:
-            answer: bytes = connection.exchange(connection.next_id(), line + b"\n", Call()).line
+            answer: bytes = connection.exchange(connection.next_id(), line + b"\n", PendingCall()).line
             return answer
 
         callers = [gevent.spawn(ask, line) for line in (b"one", b"two", b"three")]
@@ -452,7 +452,7 @@ def test_after_a_timeout_replies_without_ids_cannot_be_matched_so_the_connection
     with serving(lambda sock: sock.recv(100) and gevent.sleep(DEADLINE_S)) as port:
         client = Client(port, timeout_s=0.1, new_session=LineSession)
         connection = client.connection
-        callers = [gevent.spawn(connection.exchange, connection.next_id(), b"?\n", Call()) for _ in range(2)]
+        callers = [gevent.spawn(connection.exchange, connection.next_id(), b"?\n", PendingCall()) for _ in range(2)]
         gevent.joinall(callers, timeout=DEADLINE_S)
         assert [type(caller.exception) for caller in callers] == [ReplyTimeout, ConnectionLost]
         assert not connection.is_open

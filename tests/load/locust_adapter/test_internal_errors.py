@@ -5,7 +5,7 @@ from locust.env import Environment
 from locust.event import Events
 from locust.exception import StopUser
 
-from swarmproof.client.connections.call import Call
+from swarmproof.client.connections.call import PendingCall
 from swarmproof.client.recording.failures import RequestFailure
 from swarmproof.client.recording.requests import Recording
 from swarmproof.load.locust_adapter.runtime.internal_errors import attempt
@@ -61,7 +61,7 @@ def test_an_error_of_the_script_stays_the_scripts(errors):
     raised = [
         raised_by(CallLog().stating, int, "the client's error"),
         raised_by(recording.failed, "call", 1, 1, 2, RequestFailure("refused")),
-        raised_by(recording.interrupted, "call", 1, Call(), KeyError()),
+        raised_by(recording.interrupted, "call", 1, PendingCall(), KeyError()),
     ]
     assert list(map(type, raised)) == [ValueError, ZeroDivisionError, ZeroDivisionError]
     assert not any(map(is_internal, raised))

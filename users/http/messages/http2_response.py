@@ -4,7 +4,7 @@ from typing import Any
 
 from gevent import GreenletExit, getcurrent
 
-from swarmproof.client.connections.http2 import Exchange, StreamRefused, StreamReset
+from swarmproof.client.connections.http2 import Http2Exchange, StreamRefused, StreamReset
 from swarmproof.client.recording.failures import RequestFailure
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.http2.compression import Field
@@ -17,7 +17,7 @@ from swarmproof.users.http.messages.reader import Answer
 from swarmproof.users.http.messages.streams import Stream
 
 
-class ResponseReader(Exchange):
+class ResponseReader(Http2Exchange):
     """`outcome` is set once the caller can go on: to the answer, or to the exception that it should raise."""
 
     __slots__ = ("_answer", "_body", "_most_bytes", "_request_id", "_streams", "first_byte_ns", "outcome", "return_ns")

@@ -11,8 +11,8 @@ from io import SEEK_CUR, BytesIO
 from itertools import islice
 from typing import Any, Final
 
-from swarmproof.client.connections.call import Call
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.call import PendingCall
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.recording.failures import RequestFailure
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.frames import TRUNCATED
@@ -40,7 +40,7 @@ _KEEP_ALIVE: Final = re.compile(rb"\n(?i:keep-alive:[^\r]*?\btimeout) *= *\"?(\d
 _new: Final = object.__new__
 
 
-class HttpCall(Call):
+class HttpCall(PendingCall):
     """A request under way that wants something of its response."""
 
     __slots__ = ("is_head", "streams")
@@ -72,7 +72,7 @@ def keep_alive_of(head: Head | None) -> int:
     return int(found[1]) if found else 0
 
 
-class HttpReader(Session):
+class HttpReader(ProtocolSession):
     """Of one connection. `pending` is its map of requests under way."""
 
     matches_by_id = False
@@ -80,7 +80,7 @@ class HttpReader(Session):
     unasked_kind = "reply that was not asked for"
 
     def __init__(self, most_bytes: int) -> None:
-        self.pending: dict[Any, Call] = {}
+        self.pending: dict[Any, PendingCall] = {}
         #: Whether no response has begun to come.
         self.is_between = True
         #: Why no more is read, if it is not the protocol that was broken.

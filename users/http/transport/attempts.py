@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from swarmproof.client.connections.call import Call
+from swarmproof.client.connections.call import PendingCall
 from swarmproof.client.connections.http2 import StreamRefused
 from swarmproof.client.recording.failures import ConnectFailed
 from swarmproof.load.tracking.call_log import SKIPPED, CallLog, log_for, request_key, skips
@@ -23,7 +23,7 @@ def log_unless_skipped(method: str, name: object) -> CallLog | None:
 
 
 def exchange_observed(  # noqa: PLR0917  # keywords are slower
-    log: CallLog, attempt: CallOutcome, connection: HttpConnection, request_id: Any, data: bytes, call: Call
+    log: CallLog, attempt: CallOutcome, connection: HttpConnection, request_id: Any, data: bytes, call: PendingCall
 ) -> Answer:
     """Send an attempt that has begun in `log`, and return its response."""
     if log.in_block:

@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, Any, Final
 from gevent import getcurrent
 
 from swarmproof.client.connections.base import AFTER_MALFORMED
-from swarmproof.client.connections.call import Call
-from swarmproof.client.connections.connection import RECV_BYTES, Connection
+from swarmproof.client.connections.call import PendingCall
+from swarmproof.client.connections.connection import RECV_BYTES, GeventConnection
 from swarmproof.client.connections.opening import CLOSED_BY_SERVER, loss, tls_loss
-from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.strays import OnStray
 from swarmproof.client.connections.transport import Endpoint, TlsFilter
 from swarmproof.client.recording.failures import ConnectionLost, RequestFailure
@@ -48,7 +48,7 @@ class NotTaken(ConnectionLost):
         super().__init__(CLOSED_BY_SERVER)
 
 
-class HttpConnection(Connection):
+class HttpConnection(GeventConnection):
     """One connection to one server; its owner knows whether it may be used for another request."""
 
     __slots__ = (
@@ -82,13 +82,13 @@ class HttpConnection(Connection):
         self._announced_ns: int | None = None  # the server's `Keep-Alive`, once it has been looked up
         self._connect_ns = 0  # at least one round trip
         self._is_leaving = False
-        self.call = Call()
+        self.call = PendingCall()
         self.peer: tuple[str, int] | None = None
         #: Whether the server closed it before the last request had reached the server, or at our wish.
         self.was_closed_idle = False
         self._departures = departures_of_this_thread() if terms.hurries else None
 
-    def new_reader(self) -> Session:
+    def new_reader(self) -> ProtocolSession:
         return HttpReader(self.terms.most_body_bytes)
 
     @property
@@ -104,7 +104,7 @@ class HttpConnection(Connection):
         self._connect_ns = monotonic_ns() - began_ns
         self._start(sock, tls, self.new_reader())
 
-    def _start(self, raw: _socket.socket, tls: TlsFilter | None, session: Session) -> None:
+    def _start(self, raw: _socket.socket, tls: TlsFilter | None, session: ProtocolSession) -> None:
         super()._start(raw, tls, session)
         self.session.pending = self._pending
         self.peer = peer_of(raw)
@@ -149,14 +149,14 @@ class HttpConnection(Connection):
 
     # -- requests and responses ------------------------------------------------------------------------------------
 
-    def exchange(self, request_id: Any, data: bytes, call: Call) -> Any:
+    def exchange(self, request_id: Any, data: bytes, call: PendingCall) -> Any:
         """As the core has it; at full throttle the request leaves with those of the other connections.
 
         `self.call` may be passed for a request that has the connection to itself and is neither HEAD nor streamed.
         """
         departures = self._departures
         if departures is None:
-            return Connection.exchange(self, request_id, data, call)
+            return GeventConnection.exchange(self, request_id, data, call)
         if not self.is_open:
             raise ConnectionLost(CLOSED_BY_SERVER)
         call.greenlet = greenlet = getcurrent()
@@ -188,12 +188,12 @@ class HttpConnection(Connection):
             raise call.error
         return call.reply
 
-    def _cancel(self, request_id: Any, call: Call) -> None:
+    def _cancel(self, request_id: Any, call: PendingCall) -> None:
         # An empty place waits for the response, which is read as this request wanted it.
         if request_id in self._pending:
             if self.session.is_in_body and request_id == next(iter(self._pending)):
                 note_unfinished_body()
-            place = HttpCall(is_head=True) if isinstance(call, HttpCall) and call.is_head else Call()
+            place = HttpCall(is_head=True) if isinstance(call, HttpCall) and call.is_head else PendingCall()
             place.request_id, place.call_ns = request_id, call.call_ns
             self._pending[request_id] = place
 

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from time import monotonic_ns
 from typing import TYPE_CHECKING, Any, cast
 
-from swarmproof.client.connections.call import Call
+from swarmproof.client.connections.call import PendingCall
 from swarmproof.client.connections.http2 import MAX_MOVES, Http2Connection, Unprocessed
 from swarmproof.client.connections.multiplexer import Multiplexer
 from swarmproof.client.connections.strays import OnStray
@@ -88,7 +88,7 @@ class Lane:
 
     def __init__(self, multiplexer: Multiplexer, terms: Terms, is_tls: bool) -> None:
         self.terms = terms
-        self.call = Call()
+        self.call = PendingCall()
         self._multiplexer = multiplexer
         self._is_tls = is_tls
         self._connection: Any = None
@@ -129,7 +129,7 @@ class Lane:
     def next_id(self) -> Any:
         return self._connection.next_id()
 
-    def exchange(self, request_id: Any, data: bytes, call: Call) -> Answer:
+    def exchange(self, request_id: Any, data: bytes, call: PendingCall) -> Answer:
         """Send an HTTP/1.1 request as a stream. One that a closing connection did not process moves to another."""
         block, body, closes = translate_request(data, self._is_tls)
         is_head, streams = (call.is_head, call.streams) if type(call) is HttpCall else (False, False)

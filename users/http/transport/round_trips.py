@@ -12,7 +12,7 @@ from typing import Any, Final
 from gevent import getcurrent
 
 from swarmproof.client.connections.base import BaseConnection
-from swarmproof.client.connections.call import Call
+from swarmproof.client.connections.call import PendingCall
 from swarmproof.client.recording.failures import ConnectionLost, ReplyTimeout, RequestFailure
 from swarmproof.load.tracking.call_log import LISTENERS, log_for
 from swarmproof.load.tracking.hidden_failures import DROPPED
@@ -94,7 +94,7 @@ class Trip:
         if not connection.was_closed_idle:
             self.resends.append(DROPPED)
 
-    def note(self, connection: HttpConnection, call: Call, is_answered: bool = True) -> None:
+    def note(self, connection: HttpConnection, call: PendingCall, is_answered: bool = True) -> None:
         """A request of it has ended."""
         self.call_ns = self.call_ns or call.call_ns
         self.first_byte_ns = call.first_byte_ns or (call.return_ns if is_answered else 0)
@@ -178,9 +178,9 @@ class RoundTrips:
                 attempt = log.begin_http(template.method, template.url, name=trip.name, body=body.data)
             connection = connections.take()
             if trip.streams or is_head:
-                call: Call = HttpCall(is_head, trip.streams)
+                call: PendingCall = HttpCall(is_head, trip.streams)
             else:
-                call = connection.call if self.pool.depth == 1 else Call()
+                call = connection.call if self.pool.depth == 1 else PendingCall()
                 call.call_ns = call.first_byte_ns = call.return_ns = 0
             answer: Answer | None = None
             was_used = False

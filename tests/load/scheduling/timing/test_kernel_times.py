@@ -20,8 +20,8 @@ import pytest
 from locust import constant
 
 from swarmproof.client.connections import connection as connection_module
-from swarmproof.client.connections.call import Call
-from swarmproof.client.connections.connection import Connection
+from swarmproof.client.connections.call import PendingCall
+from swarmproof.client.connections.connection import GeventConnection
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.engine import loop
 from swarmproof.client.recording.statistics import statistics_of
@@ -83,13 +83,13 @@ def slow_server(peer: Any = None, tls: ssl.SSLContext | None = None) -> Iterator
 
 
 @contextmanager
-def asking(*, kernel: bool) -> Iterator[tuple[Call, gevent.Greenlet, threading.Event]]:
+def asking(*, kernel: bool) -> Iterator[tuple[PendingCall, gevent.Greenlet, threading.Event]]:
     """A request that has gone, who waits for its reply, and what tells the server to send that."""
     with slow_server() as (port, told):
         endpoint = Endpoint("127.0.0.1", port)
-        connection = Connection(endpoint, lambda: EnvelopeSession(EnvelopeCodec()), kernel_times=kernel)
+        connection = GeventConnection(endpoint, lambda: EnvelopeSession(EnvelopeCodec()), kernel_times=kernel)
         connection.open()
-        call, request_id = Call(), connection.next_id()
+        call, request_id = PendingCall(), connection.next_id()
         data = EnvelopeCodec().encode(request_id, b"x")
         caller = gevent.spawn(connection.exchange, request_id, data, call)
         await_(lambda: call.call_ns)
@@ -97,7 +97,7 @@ def asking(*, kernel: bool) -> Iterator[tuple[Call, gevent.Greenlet, threading.E
         connection.close()
 
 
-def one_call(*, kernel: bool) -> Call:
+def one_call(*, kernel: bool) -> PendingCall:
     """A request whose reply comes while this process is busy."""
     with asking(kernel=kernel) as (call, caller, told):
         told.set()
@@ -378,10 +378,10 @@ def test_one_that_was_stopped_there_unnoticed_is_late_and_not_early(
 
 
 def test_a_reply_never_comes_before_its_request_went() -> None:
-    call = Call()
+    call = PendingCall()
     call.call_ns = 100
     connection: Any = SimpleNamespace(_pending={7: call}, _now=lambda: 90, _timed=SimpleNamespace(), _out=[])
-    Connection._match(connection, [SimpleNamespace(request_id=7)])
+    GeventConnection._match(connection, [SimpleNamespace(request_id=7)])
     assert call.return_ns == 100
 
 

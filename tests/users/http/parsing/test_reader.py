@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from swarmproof.client.connections.call import Call
+from swarmproof.client.connections.call import PendingCall
 from swarmproof.users.http.messages.reader import HttpCall
 from tests.users.http.parsing.reading import length, read, reader
 
@@ -63,7 +63,7 @@ def test_a_response_to_head_has_no_body_whatever_it_says() -> None:
 @settings(max_examples=80, derandomize=True)
 def test_each_of_several_requests_under_way_has_its_own_response(asked: list[Any], cuts: list[int]) -> None:
     """Some of them HEAD, whose responses tell a length and have no body."""
-    calls = [HttpCall(is_head=True) if is_head else Call() for is_head, _ in asked]
+    calls = [HttpCall(is_head=True) if is_head else PendingCall() for is_head, _ in asked]
     sent = [length(body)[: -len(body) or None] if is_head else length(body) for is_head, body in asked]
     made = reader(*calls)
     answers = read(made, b"".join(sent), cuts)
@@ -72,7 +72,7 @@ def test_each_of_several_requests_under_way_has_its_own_response(asked: list[Any
 
 
 def test_a_body_that_ends_with_the_connection_is_whole_then() -> None:
-    made = reader(Call())
+    made = reader(PendingCall())
     assert made.receive_data(b"HTTP/1.0 200 OK\r\n\r\nfirst") == []
     assert made.receive_data(b" second") == []
     answer = made.last_answer()
@@ -82,7 +82,7 @@ def test_a_body_that_ends_with_the_connection_is_whole_then() -> None:
 
 
 def test_a_body_that_was_promised_longer_is_cut_off_by_the_end() -> None:
-    made = reader(Call())
+    made = reader(PendingCall())
     made.receive_data(b"HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nfirst")
     assert made.last_answer() is None
     made.receive_eof()
@@ -98,13 +98,13 @@ def test_a_body_that_was_promised_longer_is_cut_off_by_the_end() -> None:
     ],
 )
 def test_a_body_without_end_is_left(data: bytes) -> None:
-    made = reader(Call())
+    made = reader(PendingCall())
     assert made.receive_data(data) == []
     assert "max_body_bytes" in str(made.failure)
 
 
 def test_a_head_without_end_is_left() -> None:
-    made = reader(Call())
+    made = reader(PendingCall())
     line = b"A: " + b"x" * 50_000 + b"\r\n"
     made.receive_data(b"HTTP/1.1 200 OK\r\n" + line * 6)
     assert made.error is not None
@@ -121,7 +121,7 @@ def test_a_head_without_end_is_left() -> None:
     ],
 )
 def test_a_head_that_contradicts_itself_is_no_response(head: bytes) -> None:
-    made = reader(Call())
+    made = reader(PendingCall())
     assert made.receive_data(head + b"\r\n\r\nhello") == []
     assert made.error is not None
     assert made.error.reason == "not an HTTP response"
