@@ -191,6 +191,8 @@ class Registry[T](Mapping[str, T]):
             if self._prepare is not None and _is_plugin(point):
                 value = self._prepare(name, value)
         except (Exception, SystemExit) as error:
+            if isinstance(error, OSError | MemoryError) and not _is_plugin(point):
+                raise  # the machine has failed, as it can in any import of ours
             why = _describe(error, _package_of(point.value))
             raise _NamedPluginError(f"{what}: cannot load {point.value}: {why}") from error
         if not isinstance(value, self._expected):

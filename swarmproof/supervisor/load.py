@@ -132,7 +132,10 @@ def _check_literal_host(host: str | None, targets: Sequence[Target]) -> None:
 def _may_lead_to(targets: Sequence[Target], host: str | None) -> bool:
     """Whether it names only this machine and the hosts of these targets."""
     known = {"0.0.0.0", socket.gethostname().lower(), *(name for one in targets for name in _names_in(one.address))}
-    return all(name in known or name.endswith("localhost") or leads_to_loopback(name) for name in _names_in(host or ""))
+    return all(
+        name in known or name.endswith("localhost") or name.startswith("127.") or leads_to_loopback(name)
+        for name in _names_in(host or "")
+    )
 
 
 def _names_in(address: str) -> list[str]:

@@ -77,7 +77,7 @@ class Guard:
         self._last_commands: list[tuple[str, str]] = []
         self._watchdog: subprocess.Popen[bytes] | None = None
         self._closed = False
-        #: Applied to every process that is started from now on. Linux only; see `sockets.redirect_trial`.
+        #: Applied to every process that is started from now on. Linux only; see `network.redirect_trial`.
         self.redirects: list[Redirect] = []
         self._is_redirecting = True
         #: Added to the environment of every process.
