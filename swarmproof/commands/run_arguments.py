@@ -5,7 +5,7 @@ from collections.abc import Callable, Mapping, Sequence, Set
 from pathlib import Path
 from typing import Final
 
-from swarmproof.load.startup.arguments import SCRIPT_FIRST, SHARED, Answer, Question
+from swarmproof.load.startup.arguments import SCRIPT_FIRST, SHARED, Question, SortedArguments
 from swarmproof.supervisor.api.execution import OpenedPlan, is_plan, open_plan
 from swarmproof.supervisor.api.locust_settings import settings_for
 from swarmproof.supervisor.launcher.argument_check import check_arguments
@@ -23,7 +23,7 @@ def read_arguments(
     opener: Callable[[str], OpenedPlan] = open_plan,
     *,
     is_run: bool = True,
-) -> Answer:
+) -> SortedArguments:
     """Sort the words between swarmproof and Locust; `for_run` begins with the plan. Raises PlanError or TargetError."""
     words = list(words)
     foreign = _foreign(words, run_options)
@@ -41,7 +41,7 @@ def read_arguments(
     files = find_locustfiles(plan.load.locustfile, beside)
     flags = {word.partition("=")[0] for word in words if word.startswith("-")} - SHARED
     user_files = [file for file in files if not is_built_in(file)]
-    answer = Answer(words, launch={"unchecked_flags": sorted(flags)} if flags and user_files else {})
+    answer = SortedArguments(words, launch={"unchecked_flags": sorted(flags)} if flags and user_files else {})
     if len(foreign) > 1 or _needs_check(flags, user_files):
         question = Question(
             words,

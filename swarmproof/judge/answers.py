@@ -28,7 +28,7 @@ from swarmproof.judge.questions import (
 from swarmproof.records.run.load_kinds import MACHINE_FAILURE
 from swarmproof.records.run.service_kinds import in_one_line
 
-__all__ = ["Answer", "Decision", "Finding", "LostWrites", "Question", "Value", "decide", "harness_error"]
+__all__ = ["Decision", "Finding", "LostWrites", "Question", "QuestionAnswer", "Value", "decide", "harness_error"]
 
 _EXIT_CODES: Final = {INVALID: EXIT_INVALID, HARNESS_ERROR: EXIT_HARNESS, UNKNOWN: EXIT_UNKNOWN, MISSED: EXIT_THRESHOLD}
 #: The order of equally bad findings. A problem of the test comes first, because the others may follow from it.
@@ -52,7 +52,7 @@ class Value(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Answer:
+class QuestionAnswer:
     """The answer to one question, with its main reason."""
 
     question: Question
@@ -68,7 +68,7 @@ class Decision:
 
     verdict: str
     exit_code: int
-    answers: Mapping[Question, Answer]
+    answers: Mapping[Question, QuestionAnswer]
     #: One for each cause, the worst first. The passes come last.
     findings: tuple[Finding, ...]
 
@@ -149,20 +149,22 @@ def _only_distorts_times(finding: Finding) -> bool:
     return finding.subject in kind_of(finding.kind).timing_subjects
 
 
-def _answer(question: Question, findings: Sequence[Finding]) -> Answer:
+def _answer(question: Question, findings: Sequence[Finding]) -> QuestionAnswer:
     about = tuple(finding for finding in findings if finding.question == question)
     if about and about[0].effect in FAILING:
         is_open = about[0].effect == UNKNOWN and question != TEST
-        return Answer(question, Value.UNKNOWN if is_open else Value.NO, about[0].sentence, about)
+        return QuestionAnswer(question, Value.UNKNOWN if is_open else Value.NO, about[0].sentence, about)
     passed = next((finding for finding in about if finding.effect == VALID and finding.examined), None)
     if passed is None:
         tolerated = (finding.sentence for finding in about if kind_of(finding.kind).waives_question)
-        return Answer(question, Value.NOT_ASKED, next(tolerated, _why_not_asked(question, findings)), about)
+        return QuestionAnswer(question, Value.NOT_ASKED, next(tolerated, _why_not_asked(question, findings)), about)
     if any(_undermines(finding, question) for finding in findings):
-        return Answer(question, Value.UNKNOWN, "nothing wrong was found, but the test did not run as planned", about)
+        return QuestionAnswer(
+            question, Value.UNKNOWN, "nothing wrong was found, but the test did not run as planned", about
+        )
     if rejected := next((finding for finding in about if kind_of(finding.kind).leaves_answer_open), None):
-        return Answer(question, Value.UNKNOWN, rejected.sentence, about)
-    return Answer(question, Value.YES, passed.sentence, about)
+        return QuestionAnswer(question, Value.UNKNOWN, rejected.sentence, about)
+    return QuestionAnswer(question, Value.YES, passed.sentence, about)
 
 
 def _why_not_asked(question: Question, findings: Sequence[Finding]) -> str:

@@ -1,7 +1,7 @@
 """What hostile clients do to a server, as dialogues without sockets: eight attacks on each of three protocols.
 
 An attack is a generator: it yields what to do to the connection (`Connect`, `Send`, `Receive`, `Pause`, `Leave`), is
-sent what came of it (`Answer`), and returns how the server took it (`Outcome`). Whoever has sockets plays it
+sent what came of it (`ActionResult`), and returns how the server took it (`Outcome`). Whoever has sockets plays it
 (`swarmproof.users.hostile` in greenlets, `swarmproof.commands.acceptance_tests.hostile_clients` in threads).
 
 A server *handles* an attack when it does what the wire formats say: it answers what was slow but whole, refuses what
@@ -83,7 +83,7 @@ class Leave(NamedTuple):
 Action = Connect | Send | Receive | Pause | Leave
 
 
-class Answer(NamedTuple):
+class ActionResult(NamedTuple):
     """`ended`: the connection is over, or could not be made; `stalled`: nothing moved in the action's time."""
 
     data: bytes = b""
@@ -108,13 +108,13 @@ TALKS_ON: Final = Outcome(False, "never stopped sending")
 TOOK_ALL: Final = Outcome(False, "never stopped reading from a client that does not read")
 WRONG_ANSWER: Final = Outcome(False, "answered wrongly")
 
-Attack = Generator[Action, Answer, Outcome]
+Attack = Generator[Action, ActionResult, Outcome]
 
 
 class Wire(Protocol):
     """The one connection of an attack; the caller, which has the sockets, provides it."""
 
-    def act(self, action: Action) -> Answer:
+    def act(self, action: Action) -> ActionResult:
         """Do it and say what came of it; never raises for what a server does."""
 
     def close(self) -> None:
@@ -423,7 +423,7 @@ _ATTACKS: Final[dict[str, Callable[[Prey, float], Attack]]] = {
 KINDS: Final = tuple(_ATTACKS)
 
 
-def _open(prey: Prey, receive_buffer_bytes: int = 0) -> Generator[Action, Answer, Outcome | None]:
+def _open(prey: Prey, receive_buffer_bytes: int = 0) -> Generator[Action, ActionResult, Outcome | None]:
     """Connect and get through the opening; None when it worked, otherwise what to say of the attack."""
     if (yield Connect(receive_buffer_bytes)).ended:
         return NO_CONNECTION
@@ -444,7 +444,7 @@ def _open(prey: Prey, receive_buffer_bytes: int = 0) -> Generator[Action, Answer
     return TALKS_ON
 
 
-def _end(patience_s: float) -> Generator[Action, Answer, Outcome]:
+def _end(patience_s: float) -> Generator[Action, ActionResult, Outcome]:
     """Await that the server ends the connection; what it says meanwhile is its own affair."""
     for _ in range(MAX_ANSWERS):
         answer = yield Receive(patience_s)

@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable
 from typing import Any, Final
 
-from swarmproof.protocols.hostile import SEND_S, Action, Answer, Connect, Leave, Pause, Receive, Send
+from swarmproof.protocols.hostile import SEND_S, Action, ActionResult, Connect, Leave, Pause, Receive, Send
 
 CONNECT_TIMEOUT_S: Final = 5.0
 RECEIVE_BYTES: Final = 65_536
@@ -27,33 +27,33 @@ class SocketWire:
         self._sleep = sleep
         self._socket: Any = None
 
-    def act(self, action: Action) -> Answer:
+    def act(self, action: Action) -> ActionResult:
         """See swarmproof.protocols.hostile.Wire."""
         try:
             if isinstance(action, Connect):
                 self._connect(action.receive_buffer_bytes)
-                return Answer()
+                return ActionResult()
             if isinstance(action, Pause):
                 self._sleep(action.seconds)
-                return Answer()
+                return ActionResult()
             if self._socket is None:
-                return Answer(ended=True)
+                return ActionResult(ended=True)
             if isinstance(action, Send):
                 self._socket.settimeout(SEND_S)
                 self._socket.sendall(action.data)
-                return Answer()
+                return ActionResult()
             if isinstance(action, Receive):
                 self._socket.settimeout(action.timeout_s)
                 data = self._socket.recv(RECEIVE_BYTES)
-                return Answer(data, ended=not data)
+                return ActionResult(data, ended=not data)
             if isinstance(action, Leave) and action.reset:
                 self._socket.setsockopt(self._sockets.SOL_SOCKET, self._sockets.SO_LINGER, _RESET_ON_CLOSE)
             self.close()
-            return Answer()
+            return ActionResult()
         except TimeoutError:
-            return Answer(stalled=True, ended=self._socket is None)
+            return ActionResult(stalled=True, ended=self._socket is None)
         except OSError:
-            return Answer(ended=True)
+            return ActionResult(ended=True)
 
     def close(self) -> None:
         """Let go of whatever is open."""

@@ -53,7 +53,7 @@ class Series:
 
 
 @dataclass(frozen=True)
-class Answer:
+class QueryAnswer:
     """The answer to one query. If it has no series, `problem` says why."""
 
     query: str
@@ -76,7 +76,7 @@ class Answer:
 class Answers:
     """By the name of each query."""
 
-    by_name: Mapping[str, Answer] = field(default_factory=dict)
+    by_name: Mapping[str, QueryAnswer] = field(default_factory=dict)
     #: How far the server's clock was ahead of this machine's. The times are corrected for it.
     clock_offset_s: float = 0.0
 
@@ -110,7 +110,7 @@ def read_answers(run: RunDirectory) -> Answers:
     return Answers()
 
 
-def _answer(stored: Mapping[str, Any]) -> Answer:
+def _answer(stored: Mapping[str, Any]) -> QueryAnswer:
     series = (
         Series(
             {key: str(value) for key, value in one["labels"].items()},
@@ -123,4 +123,4 @@ def _answer(stored: Mapping[str, Any]) -> Answer:
         for one in stored["series"]
     )
     problem, next_step, warnings = str(stored["problem"]), str(stored["next_step"]), map(str, stored["warnings"])
-    return Answer(str(stored["query"]), tuple(series), problem, next_step, tuple(warnings), int(stored["omitted"]))
+    return QueryAnswer(str(stored["query"]), tuple(series), problem, next_step, tuple(warnings), int(stored["omitted"]))

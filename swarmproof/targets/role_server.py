@@ -29,14 +29,14 @@ _MAX_REST_S: Final = 1.0
 _CANNOT_RUN: Final = (126, 127)
 
 
-class Answer(NamedTuple):
+class RoleAnswer(NamedTuple):
     standing: tuple[bool, int, int, bool] | None
     detail: str = ""
     is_broken: bool = False
     rest_s: float = 0.0  # before the next request
 
 
-def serve(nodes: Sequence[Callable[[], Answer]]) -> None:
+def serve(nodes: Sequence[Callable[[], RoleAnswer]]) -> None:
     """Runs until the process is ended."""
     by_line = {b"%d\n" % number: (ask, threading.Lock()) for number, ask in enumerate(nodes, 1)}
 
@@ -53,23 +53,23 @@ def serve(nodes: Sequence[Callable[[], Answer]]) -> None:
             threading.Thread(target=converse, args=(server.accept()[0],), daemon=True).start()
 
 
-def _run(command: Sequence[str], env: Mapping[str, str], nodes: int) -> Answer:
+def _run(command: Sequence[str], env: Mapping[str, str], nodes: int) -> RoleAnswer:
     began = time.monotonic()
     with tempfile.TemporaryFile() as output:
         try:
             process = subprocess.Popen(command, stdout=output, stderr=output, env=os.environ | env, process_group=0)
         except OSError as error:
-            return Answer(None, f"cannot run {command[0]}: {error.strerror}", is_broken=True)
+            return RoleAnswer(None, f"cannot run {command[0]}: {error.strerror}", is_broken=True)
         try:
             code = process.wait(COMMAND_WITHIN_S)
         except subprocess.TimeoutExpired:
             os.killpg(process.pid, signal.SIGKILL)
             process.wait()
-            return Answer(None, f"the command did not finish within {COMMAND_WITHIN_S:g} s")
+            return RoleAnswer(None, f"the command did not finish within {COMMAND_WITHIN_S:g} s")
         output.seek(max(0, output.seek(0, os.SEEK_END) - _OUTPUT_BYTES))
         last = output.read(_OUTPUT_BYTES).decode("utf-8", "replace").strip().splitlines()[-1:]
     rest_s = min((time.monotonic() - began) * nodes, _MAX_REST_S)  # leaves the processor to the system under test
-    return Answer((code == 0, 0, 0, True), ": ".join([f"exit code {code}", *last]), code in _CANNOT_RUN, rest_s)
+    return RoleAnswer((code == 0, 0, 0, True), ": ".join([f"exit code {code}", *last]), code in _CANNOT_RUN, rest_s)
 
 
 if __name__ == "__main__":

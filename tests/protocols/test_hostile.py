@@ -30,7 +30,7 @@ from swarmproof.protocols.hostile import (
     VERSION_ROULETTE,
     WRONG_ANSWER,
     Action,
-    Answer,
+    ActionResult,
     Connect,
     Outcome,
     Receive,
@@ -55,17 +55,17 @@ class ScriptedWire:
         self.closed = False
         self._said = 0
 
-    def act(self, action: Action) -> Answer:
+    def act(self, action: Action) -> ActionResult:
         self.actions.append(action)
         if isinstance(action, Send):
             self.received += action.data
         if isinstance(action, Receive):
             words = self.say(self.received)
             if words is None:
-                return Answer(ended=True)
+                return ActionResult(ended=True)
             new, self._said = words[self._said :], len(words)
-            return Answer(new, stalled=not new)
-        return Answer()
+            return ActionResult(new, stalled=not new)
+        return ActionResult()
 
     def close(self) -> None:
         self.closed = True
@@ -164,17 +164,17 @@ class Flooded(ScriptedWire):
         self.stalls = stalls
         self.taken = 0
 
-    def act(self, action: Action) -> Answer:
+    def act(self, action: Action) -> ActionResult:
         if not isinstance(action, Send):
-            return Answer()
+            return ActionResult()
         if self.taken < self.limit:
             self.taken += len(action.data)
-            return Answer()
+            return ActionResult()
         if self.stalls == 0:
-            return Answer(ended=True)
+            return ActionResult(ended=True)
         if self.stalls is not None:
             self.stalls -= 1
-        return Answer(stalled=True)
+        return ActionResult(stalled=True)
 
 
 def test_a_client_that_never_reads_is_stopped_and_closed() -> None:
@@ -198,8 +198,8 @@ def test_a_server_that_talks_without_end_is_left() -> None:
 @pytest.mark.parametrize("kind", KINDS)
 def test_nothing_that_listens_is_no_handling(protocol: str, kind: str) -> None:
     class Refused(ScriptedWire):
-        def act(self, action: Action) -> Answer:
-            return Answer(ended=True)
+        def act(self, action: Action) -> ActionResult:
+            return ActionResult(ended=True)
 
     assert played(kind, Refused(silent), protocol) == NO_CONNECTION
 
@@ -234,7 +234,7 @@ def test_the_same_seed_makes_the_same_attack_in_another_process() -> None:
         "    seen = b''\n"
         "    def act(self, a):\n"
         "        self.seen += getattr(a, 'data', b'')\n"
-        "        return Answer(ended=isinstance(a, Receive))\n"
+        "        return ActionResult(ended=isinstance(a, Receive))\n"
         "    def close(self): pass\n"
         "w = W()\n"
         "for k in ('random bytes', 'oversize length', 'version roulette', 'slow sender'):\n"

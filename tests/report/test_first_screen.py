@@ -12,7 +12,7 @@ from playwright.sync_api import Page, expect
 from swarmproof.judge import judge
 from swarmproof.records.histories.operations import Operation
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
-from swarmproof.records.prometheus import Answer, Answers, Series, write_answers
+from swarmproof.records.prometheus import Answers, QueryAnswer, Series, write_answers
 from swarmproof.records.run.leadership import Leader
 from swarmproof.records.run.phases import PHASES, phases_between
 from swarmproof.records.run_directory import RunDirectory
@@ -195,7 +195,7 @@ def with_queries(run: RunDirectory, folder: Path, **values: tuple[list[float], f
     copy, answers = RunDirectory(shutil.copytree(run.path, folder / "run")), {}
     for name, (before, during) in values.items():
         points = tuple(enumerate([*before, *[during] * 8], -len(before)))
-        answers[name] = Answer(name, (Series({}, points, 1.0),))
+        answers[name] = QueryAnswer(name, (Series({}, points, 1.0),))
     write_answers(copy, Answers(answers))
     contents = replace(read_contents(copy), faults=[])
     refuse_from_4_to_7(contents, [f"GET /{number}" for number in range(15)])

@@ -13,7 +13,7 @@ from swarmproof.users.http import expect as expectations
 from swarmproof.users.http.caches import HINT, Sighting, may_be_cached
 from swarmproof.users.http.failures import BadStatus
 from swarmproof.users.http.ids import owner, stranger
-from swarmproof.users.http.messages.reader import Answer, example
+from swarmproof.users.http.messages.reader import ParsedResponse, example
 from swarmproof.users.http.recording import HttpRecording
 from swarmproof.users.http.transport.round_trips import Trip
 
@@ -49,7 +49,7 @@ def judge(recording: HttpRecording, name: str, response: Any, trip: Trip, expect
 
 
 @bookkeeping
-def _judge_id(recording: HttpRecording, name: str, trip: Trip, answer: Answer) -> CheckFailed | None:
+def _judge_id(recording: HttpRecording, name: str, trip: Trip, answer: ParsedResponse) -> CheckFailed | None:
     head, template = answer.head, trip.last[0]
     sent = template.fields.own_ids
     echoed, match = owner(head.echoes, sent, template.tag)
@@ -74,7 +74,7 @@ def _judge_id(recording: HttpRecording, name: str, trip: Trip, answer: Answer) -
         at_ns=trip.return_ns or monotonic_ns(),
         connection=trip.label,
         expected=expected.encode(),
-        got=example(Answer(head, answer.body[:_KEPT_BYTES])),
+        got=example(ParsedResponse(head, answer.body[:_KEPT_BYTES])),
     )
     sighting = Sighting(sent[0] if sent else expected, trip.label, trip.return_ns, head, report)
     recording.caches.add(echoed, trip.call_ns, sighting)
@@ -82,7 +82,7 @@ def _judge_id(recording: HttpRecording, name: str, trip: Trip, answer: Answer) -
 
 
 @bookkeeping
-def _violation(recording: HttpRecording, name: str, trip: Trip, answer: Answer, wrong: Wrong) -> CheckFailed:
+def _violation(recording: HttpRecording, name: str, trip: Trip, answer: ParsedResponse, wrong: Wrong) -> CheckFailed:
     recording.violation(
         wrong.kind,
         name,

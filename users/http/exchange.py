@@ -25,7 +25,7 @@ from swarmproof.protocols.http_parsing.heads import Head, head_of
 from swarmproof.users.http.cookies import Cookies
 from swarmproof.users.http.fixed import Mix
 from swarmproof.users.http.ids import is_echoed, owner, trace_id
-from swarmproof.users.http.messages.reader import Answer, HttpReader, keep_alive_of
+from swarmproof.users.http.messages.reader import HttpReader, ParsedResponse, keep_alive_of
 from swarmproof.users.http.transport.connecting import connect
 from swarmproof.users.http.transport.connection import NotTaken
 from swarmproof.users.http.transport.idle_limit import BUSY_NS, idle_limit_of
@@ -298,7 +298,7 @@ class HttpEngineConnection(StreamConnection):
         if head.closes or head.size < 0 or head.status < 200 or len(data) < end + head.size:
             return 0
         self._fast_path.head = head
-        answer = Answer(head, data[end : end + head.size], echoed)
+        answer = ParsedResponse(head, data[end : end + head.size], echoed)
         shot = self._fast_path.shots[place]
         if self.client.judge(shot, answer, request_id) is not None:
             return 0

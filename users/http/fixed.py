@@ -23,7 +23,7 @@ from swarmproof.users.http.cookies import Cookies
 from swarmproof.users.http.expect import check_form
 from swarmproof.users.http.messages.decoding import decode
 from swarmproof.users.http.messages.encoder import NO_BODY, Encoder, basic_auth, body_of, with_params
-from swarmproof.users.http.messages.reader import Answer, HttpReader
+from swarmproof.users.http.messages.reader import HttpReader, ParsedResponse
 from swarmproof.users.http.recording import HttpRecording, recording_of
 from swarmproof.users.http.response import Response
 from swarmproof.users.http.transport.connecting import Terms
@@ -151,7 +151,7 @@ class FixedClient(Client):
     def _check(self, name: str, reply: Any, expected: Any) -> RequestFailure | None:
         return self.judge(expected, reply, self._checked_id)
 
-    def judge(self, shot: Shot, answer: Answer, request_id: int) -> RequestFailure | None:
+    def judge(self, shot: Shot, answer: ParsedResponse, request_id: int) -> RequestFailure | None:
         """Why this response is not the right one, or None."""
         trip = Trip(shot.template, shot.body)
         trip.answer, trip.request_id = answer, request_id

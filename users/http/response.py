@@ -27,7 +27,7 @@ from swarmproof.protocols.json_text import load_as_stdlib
 from swarmproof.records.service.routes import Destination
 from swarmproof.users.http.cookies import cookies_of
 from swarmproof.users.http.messages.encoder import NO_BODY, Body, Template
-from swarmproof.users.http.messages.reader import Answer
+from swarmproof.users.http.messages.reader import ParsedResponse
 from swarmproof.users.http.messages.streams import MAX_UNREAD_BYTES, Stream, split_lines
 from swarmproof.users.http.reports import CaughtResponse, RequestReport
 
@@ -94,7 +94,8 @@ class Response:
     sent_body = NO_BODY  # that was sent
     sent_data = b""  # the whole request
     diverted_to: Destination | None = None
-    earlier_hops: tuple[Sequence[tuple[Template, Answer]], Body] = (), NO_BODY  # for `history`, with the first body
+    # For `history`, with the first body.
+    earlier_hops: tuple[Sequence[tuple[Template, ParsedResponse]], Body] = (), NO_BODY
     is_streamed = _has_events = False
 
     # Filled by `of`, or where every call counts (`FastHttpSession`): Python makes objects faster without `__init__`.

@@ -37,7 +37,7 @@ from swarmproof.users.http.messages.encoder import (
     body_of,
     with_params,
 )
-from swarmproof.users.http.messages.reader import Answer
+from swarmproof.users.http.messages.reader import ParsedResponse
 from swarmproof.users.http.recording import HttpRecording
 from swarmproof.users.http.refusals import refuse
 from swarmproof.users.http.reports import RequestReport
@@ -162,7 +162,7 @@ class FastHttpSession(SessionState):
         recording = self._recordings.get(method) or self._recording(method)
         name = name or self.request_name or url
         encoder, pace = self.encoder, self.pace
-        outcome: Answer | RequestFailure | None = None
+        outcome: ParsedResponse | RequestFailure | None = None
         try:
             whole_url = url if params is None else with_params(url, params)
             authorization = basic_auth(*auth) if auth else self._auth_header
@@ -210,7 +210,7 @@ class FastHttpSession(SessionState):
                 else:
                     free.append(connection)
 
-            if type(outcome) is Answer:
+            if type(outcome) is ParsedResponse:
                 head = outcome.head
                 content: bytes | None = outcome.body
                 if expect is not None and (type(expect) is not int or expect != head.status):
@@ -254,7 +254,7 @@ class FastHttpSession(SessionState):
 
         trip = Trip(template, body)
         if connection is not None:
-            trip.note(connection, connection.call, type(outcome) is Answer)
+            trip.note(connection, connection.call, type(outcome) is ParsedResponse)
             trip.sent = sent if trip.call_ns else b""
             if outcome is None and not isinstance(connection.call.error, NotTaken):
                 trip.resend_after_close(connection)
@@ -266,7 +266,7 @@ class FastHttpSession(SessionState):
         fields = recording, name, catch_response, context, expect  # `Manner()` would cost a Python frame
         return self._conclude(tuple.__new__(Manner, fields), intended_ns, trip, outcome, note)
 
-    def _accept(self, template: Template, answer: Answer) -> bytes | None:
+    def _accept(self, template: Template, answer: ParsedResponse) -> bytes | None:
         """Store the cookies of a successful response and return its decoded body. None: it needs `_conclude`."""
         head, content = answer.head, answer.body
         if head.status >= 400 or head.location:
@@ -287,7 +287,7 @@ class FastHttpSession(SessionState):
         manner: Manner,
         intended_ns: int,
         trip: Trip,
-        begun: Answer | RequestFailure | None,
+        begun: ParsedResponse | RequestFailure | None,
         note: Callable[..., None] | None = None,
     ) -> Any:
         """Complete the request, with its redirects and retries, and record it.
@@ -398,7 +398,7 @@ class FastHttpSession(SessionState):
         caught.request_report = report
         return caught
 
-    def _response(self, trip: Trip, answer: Answer) -> Response:
+    def _response(self, trip: Trip, answer: ParsedResponse) -> Response:
         head, elapsed_ns = answer.head, trip.return_ns - trip.call_ns
         template, sent_body = trip.last
         response: Response

@@ -26,7 +26,7 @@ from swarmproof.users.kv.cluster import Node
 NOT_DONE: Final = NOT_DONE_SUFFIX
 
 
-class Answer(NamedTuple):
+class StoreAnswer(NamedTuple):
     """The store's answer to an operation. `done` is False if the store did nothing and its method raised `NotDone`."""
 
     value: Any
@@ -49,7 +49,7 @@ class Where(TypedDict, total=False):
 
 
 class AskingClient(KvClient):
-    """A client that records operations other than those on keys. Each returns an `Answer`, or None on failure."""
+    """A client that records operations other than those on keys. Each returns a `StoreAnswer`, or None on failure."""
 
     #: Whether the node said no to what was asked of it alone.
     was_refused = False
@@ -65,12 +65,12 @@ class AskingClient(KvClient):
         *,
         reads: bool = False,
         **where: Unpack[Where],
-    ) -> Answer | None:
+    ) -> StoreAnswer | None:
         """Run `call(store)` on one connection, and record it as the operation `what` of the workload `model`.
 
         `key` and `value` are the operation's arguments in the history, as plain data. The result of `call` is recorded
-        and returned as `Answer.value`; None is returned after a failure. Set `reads` if the call changes nothing and
-        may be retried.
+        and returned as `StoreAnswer.value`; None is returned after a failure. Set `reads` if the call changes nothing
+        and may be retried.
         """
         node, question = where.get("node"), Question(call, reads=reads)
         if node is not None and (where.get("traceless") or where.get("final")):
@@ -103,7 +103,7 @@ class AskingClient(KvClient):
         if answered:
             name = what if question.not_done is None else f"{what} {NOT_DONE}"
             life.succeeded(name, intended_ns, call_ns or intended_ns, return_ns, 0, question.answer, sent, None)
-            return Answer(question.answer, question.not_done is None)
+            return StoreAnswer(question.answer, question.not_done is None)
         failure = attempts.failure or ConnectFailed(NO_LEADER)
         if attempts.doubtful:
             failure = OutcomeUnknown(f"{OUTCOME_UNKNOWN}: {failure.text}")
@@ -112,7 +112,7 @@ class AskingClient(KvClient):
 
     def _ask_outside_load(
         self, question: Question, node: Node, event: tuple[str, str, str | None, Any], where: Where
-    ) -> Answer | None:
+    ) -> StoreAnswer | None:
         """Without the load's pace, circuit breaker and statistics."""
         log = None if where.get("traceless") else recorder.events
         identity = log.invoke(self._number, *event, node=node.id, final=True) if log is not None else 0
@@ -125,7 +125,7 @@ class AskingClient(KvClient):
         if log is not None:
             _complete(log, identity, question, attempts, self._call.return_ns if answered else None)
         self.last_error = question.not_done or self.last_error
-        return Answer(question.answer, question.not_done is None) if answered else None
+        return StoreAnswer(question.answer, question.not_done is None) if answered else None
 
     def _ask_once(self, question: Question, node: Node, attempts: Attempts) -> KvReply | None:
         attempts.number = 1

@@ -18,7 +18,7 @@ from swarmproof.judge.transactions.cycles import cycles
 from swarmproof.judge.transactions.direct import direct_anomalies
 from swarmproof.judge.transactions.edges import NEIGHBOURS, edges_of
 from swarmproof.judge.transactions.explain import anomaly_of, shown, step_of_appends
-from swarmproof.judge.transactions.order_search import Answer, decide, in_probable_order, smallest_proof
+from swarmproof.judge.transactions.order_search import OrderDecision, decide, in_probable_order, smallest_proof
 from swarmproof.judge.transactions.register_edges import edges_of_registers, step_of_registers
 from swarmproof.judge.transactions.registers import Registers, read_registers, shown_registers
 from swarmproof.judge.transactions.unread_appends import as_registers, most_unordered_appends
@@ -145,7 +145,7 @@ _DECIDED: Final = (
 def _try_orders(committed: Sequence[Taken], keys: Sequence[Any], found: Isolation) -> None:
     """Levels that no known order refutes: does any order of the versions explain the history?"""
     transactions = in_probable_order(committed)
-    answers: dict[str, Answer] = {}
+    answers: dict[str, OrderDecision] = {}
     holds: set[str] = set()
     for level in reversed(_DECIDED):
         if level in found.refuted or level in holds or (level in levels.OF_REAL_TIME and not found.timed):

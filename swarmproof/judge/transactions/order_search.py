@@ -22,7 +22,7 @@ _SHRINKING_STEPS: Final = 400_000
 _SMALLEST_WINDOW: Final = 40
 
 
-class Answer(NamedTuple):
+class OrderDecision(NamedTuple):
     """`holds`: None when undecided. `proof`: transactions that no order explains."""
 
     holds: bool | None
@@ -40,11 +40,11 @@ def in_probable_order(transactions: Sequence[Taken]) -> list[Taken]:
     return sorted(transactions, key=lambda one: known[one.number])
 
 
-def decide(transactions: Sequence[Taken], level: str) -> Answer:
+def decide(transactions: Sequence[Taken], level: str) -> OrderDecision:
     """`transactions`: `in_probable_order`."""
     holds, stuck = _scheduled(transactions, level, _budget(transactions))
     if holds is not None:
-        return Answer(True) if holds else _refuted(transactions, level, stuck)
+        return OrderDecision(True) if holds else _refuted(transactions, level, stuck)
     groups = _related(transactions)
     if len(groups) > 1 and level in (levels.SNAPSHOT, levels.SERIALIZABLE):  # other levels also order across groups
         return _by_group(groups, level)
@@ -88,13 +88,13 @@ def _scheduled(transactions: Sequence[Taken], level: str, budget: Budget) -> tup
         return None, schedule.reached
 
 
-def _refuted(transactions: Sequence[Taken], level: str, stuck: int) -> Answer:
+def _refuted(transactions: Sequence[Taken], level: str, stuck: int) -> OrderDecision:
     budget = _budget(transactions)
     proofs = (window for window in _windows(transactions, stuck) if _scheduled(window, level, budget)[0] is False)
-    return Answer(False, next(proofs, transactions))
+    return OrderDecision(False, next(proofs, transactions))
 
 
-def _by_group(groups: Sequence[Sequence[Taken]], level: str) -> Answer:
+def _by_group(groups: Sequence[Sequence[Taken]], level: str) -> OrderDecision:
     spare, of_pairs = STEPS, Budget()
     undecided = False
     for group in sorted(groups, key=len):
@@ -107,10 +107,10 @@ def _by_group(groups: Sequence[Sequence[Taken]], level: str) -> Answer:
         if answer.holds is False:
             return answer
         undecided |= answer.holds is None
-    return Answer(None if undecided else True)
+    return OrderDecision(None if undecided else True)
 
 
-def _by_pairs(transactions: Sequence[Taken], level: str, stuck: int, budget: Budget) -> Answer:
+def _by_pairs(transactions: Sequence[Taken], level: str, stuck: int, budget: Budget) -> OrderDecision:
     """The search that looks at every pair of writers: slow, but it needs no good first guess."""
     is_small = len(transactions) <= MAX_TRANSACTIONS
     with suppress(TooManyStepsError):
@@ -119,9 +119,9 @@ def _by_pairs(transactions: Sequence[Taken], level: str, stuck: int, budget: Bud
                 break
             budget.take(len(window))
             if not explains(_alone(window), level, budget):
-                return Answer(False, window)
-        return Answer(is_small or None)
-    return Answer(None)
+                return OrderDecision(False, window)
+        return OrderDecision(is_small or None)
+    return OrderDecision(None)
 
 
 def _windows(transactions: Sequence[Taken], middle: int) -> Iterator[Sequence[Taken]]:

@@ -124,7 +124,7 @@ class LocustfileInfo:
 
 
 @dataclass
-class Answer:
+class SortedArguments:
     """A command line after it has been checked and sorted."""
 
     #: The arguments that `swarmproof run` itself acts on.
@@ -152,7 +152,7 @@ class ArgumentMistake(Exception):
 
 def sort_arguments(
     question: Question, parser: Any, user_classes: Collection[str], *, ignores_run_time: bool = False
-) -> Answer:
+) -> SortedArguments:
     """Check and sort the command line. Raises ArgumentMistake, and whatever `parser.error` raises.
 
     `ignores_run_time`: whether the locustfile has a load shape that does not use Locust's run time.
@@ -184,14 +184,14 @@ class _Sorter:
         self._question = question
         self._parser = parser
         self._actions = actions_by_flag(parser)
-        self._answer = Answer()
+        self._answer = SortedArguments()
         self._for_run: list[tuple[str, list[str]]] = []
         self._options: list[str] = []  # NAME=VALUE
         self._passed: list[str] = []
         self._translated: list[str] = []
         self._positional: list[str] = []
 
-    def sort(self, user_classes: Collection[str], *, ignores_run_time: bool) -> Answer:
+    def sort(self, user_classes: Collection[str], *, ignores_run_time: bool) -> SortedArguments:
         words = self._question.words
         cut = words.index("--") if "--" in words else len(words)
         self._split(words[:cut], self._run_flags())

@@ -13,7 +13,7 @@ from swarmproof.judge.checks.performance.query_periods import Period
 from swarmproof.judge.checks.performance.thresholds import query_period
 from swarmproof.judge.limit_language.limits import BEFORE, DURING, PHASES, Limit, stored_limits
 from swarmproof.judge.limit_language.query_names import query_named
-from swarmproof.records.prometheus import MIN_SCRAPES, Answer, Series, read_answers
+from swarmproof.records.prometheus import MIN_SCRAPES, QueryAnswer, Series, read_answers
 from swarmproof.report.changes.cells import Cell, Grid, Line
 from swarmproof.report.changes.detection import FACTOR
 from swarmproof.report.numbers import count
@@ -107,7 +107,7 @@ def _mean(values: Sequence[float]) -> float:
     return fmean(values) if all(map(math.isfinite, values)) else sum(values)
 
 
-def _lines(name: str, answer: Answer, compared: Sequence[_Compared], phases: Sequence[str]) -> list[Line]:
+def _lines(name: str, answer: QueryAnswer, compared: Sequence[_Compared], phases: Sequence[str]) -> list[Line]:
     if not compared:
         return [Line(name, "", answer.problem, False, [[Cell("–", False)] * len(phases)] * 2)]
     among = len(compared) + answer.omitted
@@ -148,7 +148,7 @@ def _text(value: float) -> str:
     return next(scaled, count(round(value)))
 
 
-def _chart(name: str, answer: Answer, compared: Sequence[_Compared], limits: Sequence[Limit]) -> dict[str, Any]:
+def _chart(name: str, answer: QueryAnswer, compared: Sequence[_Compared], limits: Sequence[Limit]) -> dict[str, Any]:
     lines = [{"name": answer.name_of(one.series), "points": _drawn(one.series)} for one in compared[:_MOST_LINES]]
     more = len(compared) + answer.omitted - len(lines)
     bounds = [{"value": limit.value, "text": str(limit)} for limit in limits]

@@ -13,7 +13,7 @@ from swarmproof.judge.checks.delivery.schedules import schedule_figures
 from swarmproof.records.breakdown.table import StageRow
 from swarmproof.records.measurements.latency import Summary
 from swarmproof.records.measurements.metric_store import MetricInfo
-from swarmproof.records.prometheus import Answer, read_answers
+from swarmproof.records.prometheus import QueryAnswer, read_answers
 from swarmproof.records.run_directory import REPORT_HTML
 from swarmproof.report.causes.slowest import slowest_records
 from swarmproof.report.causes.split import split_of
@@ -99,7 +99,7 @@ def result(exit_code: int, contents: Contents) -> RunResult:
     )
 
 
-def _query_result(answer: Answer) -> QueryResult:
+def _query_result(answer: QueryAnswer) -> QueryResult:
     series = (
         QuerySeries(
             dict(one.labels),

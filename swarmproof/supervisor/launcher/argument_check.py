@@ -15,7 +15,7 @@ from swarmproof.core.portable import system
 from swarmproof.core.redaction import remember, remember_secret
 from swarmproof.core.redaction.logs import read_tail
 from swarmproof.core.redaction.options import remember_secret_flags
-from swarmproof.load.startup.arguments import Answer, LocustfileInfo, Question
+from swarmproof.load.startup.arguments import LocustfileInfo, Question, SortedArguments
 from swarmproof.load.startup.jobs import IMPORT_WITHIN_S, LOCUST_PROGRAM, InspectJob, job_environment
 from swarmproof.supervisor.launcher.known_locustfiles import remember_info
 from swarmproof.supervisor.launcher.last_words import last_words, why_not_loaded
@@ -29,7 +29,7 @@ class InvalidLoad(TargetError):
     """The locustfile cannot be imported, because one of its `Load`s is invalid."""
 
 
-def check_arguments(question: Question, env: Mapping[str, str] | None = None) -> Answer:
+def check_arguments(question: Question, env: Mapping[str, str] | None = None) -> SortedArguments:
     """Import the locustfile with the additional variables `env`, and sort the command line. Raises TargetError."""
     with tempfile.TemporaryFile() as result, tempfile.TemporaryFile() as log:
         job = job_environment(InspectJob(question, result_fd=0))  # Windows passes on only the standard streams
@@ -49,7 +49,7 @@ def check_arguments(question: Question, env: Mapping[str, str] | None = None) ->
         found = json.loads(result.read() or "{}")
         lines = read_tail(log, _TAIL_BYTES).splitlines()
     if "answer" in found:
-        answer = Answer(**found["answer"] | {"defines": LocustfileInfo(**found["answer"]["defines"])})
+        answer = SortedArguments(**found["answer"] | {"defines": LocustfileInfo(**found["answer"]["defines"])})
         files = [Path(file) for file in found["files"]]
         remember_info(files, (env or {}) if question.locustfiles else None, answer.defines)
         for secret in answer.secrets:

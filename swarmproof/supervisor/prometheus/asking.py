@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Final
 
 from swarmproof.core.redaction import redact
-from swarmproof.records.prometheus import Answer, Answers, Series, is_hint
+from swarmproof.records.prometheus import Answers, QueryAnswer, Series, is_hint
 from swarmproof.records.promql import reach_of, selectors_of
 from swarmproof.supervisor.plan.prometheus_table import PrometheusTable
 from swarmproof.supervisor.prometheus.api import Matrix, PrometheusApi, QueryError
@@ -36,7 +36,9 @@ def ask(table: PrometheusTable, begin_s: float, end_s: float, on_wait: Callable[
     Ctrl-C ends only the asking.
     """
     api, offset_s = PrometheusApi(table, WITHIN_S + table.wait), 0.0
-    found = {name: Answer(redact(query), problem="the query was interrupted") for name, query in table.queries.items()}
+    found = {
+        name: QueryAnswer(redact(query), problem="the query was interrupted") for name, query in table.queries.items()
+    }
     try:
         now_s = api.now()
         ahead_s, offset_s = now_s - time.monotonic(), round(now_s - time.time(), 3)
@@ -54,11 +56,11 @@ def ask(table: PrometheusTable, begin_s: float, end_s: float, on_wait: Callable[
     return Answers({redact(name): answer for name, answer in found.items()}, offset_s)
 
 
-def _failed(query: str, error: QueryError) -> Answer:
-    return Answer(redact(query), problem=error.problem.sentence, next_step=error.problem.next_step)
+def _failed(query: str, error: QueryError) -> QueryAnswer:
+    return QueryAnswer(redact(query), problem=error.problem.sentence, next_step=error.problem.next_step)
 
 
-def _update(found: dict[str, Answer], name: str, api: PrometheusApi, query: str, period: QueryPeriod) -> bool:
+def _update(found: dict[str, QueryAnswer], name: str, api: PrometheusApi, query: str, period: QueryPeriod) -> bool:
     """Ask one query, and return whether a scrape may be still to come. An error keeps an earlier answer."""
     try:
         found[name], is_awaited = _answer(api, query, period)
@@ -83,7 +85,7 @@ def _is_awaited(own: ScrapeQueries, query: str, period: QueryPeriod) -> bool:
         return False
 
 
-def _answer(api: PrometheusApi, query: str, period: QueryPeriod) -> tuple[Answer, bool]:
+def _answer(api: PrometheusApi, query: str, period: QueryPeriod) -> tuple[QueryAnswer, bool]:
     # This shows the query's own errors, and its labels. The values are asked for after their timestamps, because a
     # scrape that arrived in between would get the value before it.
     first, own = api.query_range(query, period.steps()), ScrapeQueries(api, period)
@@ -102,7 +104,7 @@ def _answer(api: PrometheusApi, query: str, period: QueryPeriod) -> tuple[Answer
         if points <= MAX_POINTS:
             kept.append(_bounded(api, replace(series, gaps=before + series.gaps)))
     warnings = sorted(dict.fromkeys([*matrix.warnings, *own.warnings]), key=is_hint)[:_MAX_WARNINGS]
-    answer = Answer(redact(query), tuple(kept), warnings=tuple(warnings), omitted=len(during) - len(kept))
+    answer = QueryAnswer(redact(query), tuple(kept), warnings=tuple(warnings), omitted=len(during) - len(kept))
     return answer, any(source.is_awaited for source in sources)
 
 

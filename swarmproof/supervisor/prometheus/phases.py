@@ -8,7 +8,7 @@ from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.limit_language.query_names import query_named
 from swarmproof.records.examples.steps import Step
-from swarmproof.records.prometheus import MIN_SCRAPES, Answer, write_answers
+from swarmproof.records.prometheus import MIN_SCRAPES, QueryAnswer, write_answers
 from swarmproof.records.promql import reach_of
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import RunDirectory
@@ -63,7 +63,7 @@ def _located(table: PrometheusTable, folder: Path | None) -> PrometheusTable:
     return table.model_copy(update={"ca_file": table.ca_file and str((folder or Path()) / table.ca_file)})
 
 
-def _described(answer: Answer, run_time_s: float | None) -> Iterator[str]:
+def _described(answer: QueryAnswer, run_time_s: float | None) -> Iterator[str]:
     interval_s = max(series.interval_s for series in answer.series)
     latest = [series.points[-1][1] for series in answer.series if series.points]
     yield f"{len(answer.series)} series, scraped every {interval_s:.3g} s"

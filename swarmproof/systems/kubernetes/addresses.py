@@ -17,7 +17,7 @@ _RESOLVE_EVERY_S: Final = 5.0
 _MAX_ADDRESSES: Final = 1000
 
 
-class Answer(Enum):
+class PortState(Enum):
     ACCEPTS = "accepts connections"
     REFUSES = "refuses connections"
     SILENT = "does not answer"
@@ -85,16 +85,16 @@ class Balancers:
         threading.Thread(target=keep_refreshing, name="balancers", daemon=True).start()
 
 
-def try_all(ways: Collection[Way]) -> dict[Way, Answer]:
+def try_all(ways: Collection[Way]) -> dict[Way, PortState]:
     with ThreadPoolExecutor(max(len(ways), 1)) as pool:
         return dict(zip(ways, pool.map(_try, ways), strict=True))
 
 
-def _try(way: Way) -> Answer:
+def _try(way: Way) -> PortState:
     try:
         with socket.create_connection((way.host, way.port), _CONNECT_WITHIN_S):
-            return Answer.ACCEPTS
+            return PortState.ACCEPTS
     except ConnectionRefusedError:
-        return Answer.REFUSES
+        return PortState.REFUSES
     except OSError:
-        return Answer.SILENT
+        return PortState.SILENT

@@ -8,7 +8,15 @@ from typing import Final
 from swarmproof.core.redaction import redact
 from swarmproof.records.run.traffic import address_of
 from swarmproof.supervisor.plan.outside import addresses_in
-from swarmproof.systems.kubernetes.addresses import Answer, Balancers, Way, balancer_hosts, resolved, try_all, ways_to
+from swarmproof.systems.kubernetes.addresses import (
+    Balancers,
+    PortState,
+    Way,
+    balancer_hosts,
+    resolved,
+    try_all,
+    ways_to,
+)
 from swarmproof.systems.kubernetes.copying import exposure
 from swarmproof.systems.kubernetes.copying.isolation import host_in
 from swarmproof.systems.kubernetes.definition import Definition, backends_of, has_tls, hosts_of, tcp_ports
@@ -210,21 +218,23 @@ class Entrances:
         awaits_balancer = is_balanced and definition.is_fresh and now < deadline
         if relay and not (_accepting(answers) or awaits_balancer):
             relayed = relay.probe(body, port)
-            if relayed is Answer.ACCEPTS:
+            if relayed is PortState.ACCEPTS:
                 answers = try_all(ways) if definition.is_fresh else answers  # it may not have worked yet before
                 if not _accepting(answers):
                     return relay.listen(body, port)
         # A new Service may answer at one address before another. The outermost should get the load.
         if way := _accepting(answers):
             return way if way.kind == ways[0].kind or now > patience or not definition.is_fresh else None
-        is_refused = Answer.REFUSES in ([relayed] if relayed else answers.values())
+        is_refused = PortState.REFUSES in ([relayed] if relayed else answers.values())
         if relay and relayed:  # its pod may have taken all that time to start, and needs routes too
             patience = max(patience, relay.started_s + REACHABLE_WITHIN_S)
         if awaits_balancer or now < patience or (definition.is_fresh and is_refused and now < deadline):
             return None
         raise TargetNotReady(self._why_unreachable(name, port, answers, relayed))
 
-    def _why_unreachable(self, name: str, port: int, answers: Mapping[Way, Answer], relayed: Answer | None) -> str:
+    def _why_unreachable(
+        self, name: str, port: int, answers: Mapping[Way, PortState], relayed: PortState | None
+    ) -> str:
         what, definition = f"port {port} of the Service {name}", self._definition
         if relayed:
             advice = "check that its pods listen on its targetPort"
@@ -237,7 +247,7 @@ class Entrances:
         advice = "expose it as a NodePort or LoadBalancer"
         if definition.is_fresh and (changed := exposure.service_type(name, definition)).reason:
             advice = f"change its type ({exposure.describe(changed)})"
-        if Answer.REFUSES in answers.values():
+        if PortState.REFUSES in answers.values():
             advice = f"check that its pods listen on its targetPort, {advice}"
         return f"{text}. Without a relay, {advice}, or {_FLEET}"
 
@@ -255,10 +265,10 @@ class Entrances:
         )
 
 
-def _accepting(answers: Mapping[Way, Answer]) -> Way | None:
-    return next((way for way, answer in answers.items() if answer is Answer.ACCEPTS), None)
+def _accepting(answers: Mapping[Way, PortState]) -> Way | None:
+    return next((way for way, answer in answers.items() if answer is PortState.ACCEPTS), None)
 
 
-def _listed(answers: Mapping[Way, Answer]) -> str:
+def _listed(answers: Mapping[Way, PortState]) -> str:
     tried = (f"its {way.kind} {way.address} {answer.value}" for way, answer in answers.items())
     return "; ".join(tried) or "it has no address"

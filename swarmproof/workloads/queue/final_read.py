@@ -14,7 +14,7 @@ from swarmproof.users.kv import final_reads
 from swarmproof.users.kv.cluster import Node
 from swarmproof.users.kv.final_reads import Reader, at_each
 from swarmproof.users.kv.reading import Reading
-from swarmproof.users.store.asking import Answer
+from swarmproof.users.store.asking import StoreAnswer
 from swarmproof.users.store.client import StoreClient
 from swarmproof.workloads.queue import NAME
 
@@ -100,8 +100,8 @@ class _Receiver(Reader):
         self.node = node
         self._drain = drain
 
-    def ask(self, key: str) -> Answer | None:
-        answer: Answer | None = self._client.receive(key, node=self.node, final=True)
+    def ask(self, key: str) -> StoreAnswer | None:
+        answer: StoreAnswer | None = self._client.receive(key, node=self.node, final=True)
         self.refuses = self._client.was_refused
         if answer is None or not answer.done:
             return None

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import ClassVar, Final, Unpack
 
 from swarmproof.users.kv.backlog import split_value
-from swarmproof.users.store.asking import Answer, Where
+from swarmproof.users.store.asking import StoreAnswer, Where
 from swarmproof.users.store.client import StoreClient
 from swarmproof.users.store.workloads.base import Workload
 from swarmproof.users.store.workloads.final_reads import read_at_all_nodes
@@ -36,7 +36,7 @@ class Sets(Workload):
         read_at_all_nodes(client, names, _sorted_members)
 
 
-def _sorted_members(client: StoreClient, name: str, /, **where: Unpack[Where]) -> Answer | None:
+def _sorted_members(client: StoreClient, name: str, /, **where: Unpack[Where]) -> StoreAnswer | None:
     """Nodes may list the same set in different orders."""
     answer = client.members(name, **where)
-    return Answer(sorted(answer.value, key=repr)) if answer is not None and answer.done else answer
+    return StoreAnswer(sorted(answer.value, key=repr)) if answer is not None and answer.done else answer

@@ -11,7 +11,7 @@ from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.limit_language.limits import split_limits
 from swarmproof.load.control.abort_thresholds import AbortWatch
 from swarmproof.records.measurements.generator_stalls import Stall
-from swarmproof.records.prometheus import PROMETHEUS_JSON, Answer, Answers, Series, write_answers
+from swarmproof.records.prometheus import PROMETHEUS_JSON, Answers, QueryAnswer, Series, write_answers
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.comparison.gate import KEPT, judge_changes, read_change
 from swarmproof.report.contents import Contents
@@ -95,7 +95,7 @@ def test_the_work_grows_no_faster_than_the_names(caller, limit):
 def test_the_answers_of_prometheus_are_read_once_for_all_limits(tmp_path, monkeypatch):
     run, names, reads = RunDirectory(tmp_path), ("q1", "q2", "q3"), []
     series = Series({}, tuple((at_s + 0.5, 1.0) for at_s in range(10)), 1.0)
-    write_answers(run, Answers({name: Answer("up", (series,)) for name in names}))
+    write_answers(run, Answers({name: QueryAnswer("up", (series,)) for name in names}))
     case = case_with(1, "; ".join(f"max{{{name}}} < 2" for name in names))
     case.run = run
     case.facts |= {"load": {"start_ns": ZERO}, "plan": {"prometheus": {"queries": dict.fromkeys(names, "up")}}}

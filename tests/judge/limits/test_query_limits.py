@@ -11,7 +11,7 @@ from swarmproof.judge.checks.performance.query_periods import Period
 from swarmproof.judge.limit_language.limits import Stretch, read_limit, split_limit
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.metrics import METRIC
-from swarmproof.records.prometheus import Answer, Gap, Series
+from swarmproof.records.prometheus import Gap, QueryAnswer, Series
 
 NAN, INF = math.nan, math.inf
 CALM = [0.0] * 12
@@ -23,7 +23,7 @@ def series(values: Sequence[float], *gaps: Gap, name: str = "a") -> Series:
 
 
 def judged(
-    text: str, answer: Answer | None, *stretches: Stretch, store: LatencyStore | None = None
+    text: str, answer: QueryAnswer | None, *stretches: Stretch, store: LatencyStore | None = None
 ) -> tuple[float | None, bool | None]:
     period = Period(stretches or [(1000, 1060)], 1000, 1000, 1060)
     return evaluate_query(read_limit(*split_limit(text)), "q", answer, period, store or LatencyStore())[:2]
@@ -55,11 +55,11 @@ def judged(
 def test_each_series_must_keep_the_limit_on_enough_scrapes(
     limit: str, found: list[Series], expected: tuple[float | None, bool | None]
 ) -> None:
-    assert judged(limit, Answer("up", tuple(found))) == expected
+    assert judged(limit, QueryAnswer("up", tuple(found))) == expected
 
 
 def test_a_phase_has_only_its_own_scrapes_and_gaps() -> None:
-    answer = Answer("up", (series([0, 0, 0, 0, 9, 9, 9, 9], Gap("a", 42, 60, 4)),))
+    answer = QueryAnswer("up", (series([0, 0, 0, 0, 9, 9, 9, 9], Gap("a", 42, 60, 4)),))
     assert judged("max{q} before faults < 1", answer, (1000, 1020)) == (0, True)
     assert judged("mean{q} during faults < 1", answer, (1020, 1040)) == (9, False)
     assert judged("max{q} during faults < 10", answer, (1020, 1025)) == (9, None)
@@ -67,27 +67,32 @@ def test_a_phase_has_only_its_own_scrapes_and_gaps() -> None:
 
 
 def test_an_incomplete_answer_passes_nothing() -> None:
-    answer = Answer("up", (series(CALM),))
-    for partial in (replace(answer, warnings=("a store is down",)), replace(answer, omitted=1), Answer("up"), None):
+    answer = QueryAnswer("up", (series(CALM),))
+    for partial in (
+        replace(answer, warnings=("a store is down",)),
+        replace(answer, omitted=1),
+        QueryAnswer("up"),
+        None,
+    ):
         assert judged("max{q} < 1", partial)[1] is None
 
 
 def test_a_partial_answer_misses_nothing_but_omitted_series_and_hints_leave_a_miss() -> None:
-    answer, hint = Answer("sum(up)", (series(CALM),)), 'PromQL info: metric might not be a counter: "served"'
+    answer, hint = QueryAnswer("sum(up)", (series(CALM),)), 'PromQL info: metric might not be a counter: "served"'
     assert judged("min{q} >= 1", replace(answer, warnings=(hint, "a store is down"))) == (0, None)
     assert judged("min{q} >= 1", replace(answer, warnings=(hint,), omitted=1)) == (0, False)
     assert judged("max{q} < 1", replace(answer, warnings=(hint,))) == (0, True)
 
 
 def test_each_part_of_a_phase_needs_a_whole_range_to_meet_a_limit_but_one_can_miss_it() -> None:
-    calm, high = (Answer("rate(a[20s])", (series([value] * 12),)) for value in (0, 2))
+    calm, high = (QueryAnswer("rate(a[20s])", (series([value] * 12),)) for value in (0, 2))
     assert judged("mean{q} during faults < 1", calm, (1000, 1040)) == (0, True)
     assert judged("mean{q} during faults < 1", calm, (1000, 1040), (1045, 1060)) == (0, None)
     assert judged("mean{q} during faults < 1", high, (1000, 1040), (1045, 1060)) == (2, False)
 
 
 def test_a_name_that_a_metric_has_too_needs_its_prefix() -> None:
-    store, answer = LatencyStore(), Answer("up", (series(CALM),))
+    store, answer = LatencyStore(), QueryAnswer("up", (series(CALM),))
     store.metrics.add({"series": [["q", "", METRIC, 0, []]]})
     assert judged("max{q} < 1", answer, store=store) == (None, None)
     assert judged("max{prometheus:q} < 1", answer, store=store) == (0, True)

@@ -156,9 +156,9 @@ def test_a_level_whose_search_was_given_up_is_not_said_to_stand(monkeypatch: pyt
     events = [as_registers(event) for event in history("serial", 40, seed=1)]
     assert "also satisfies strict serializable" in assess(judge_registers(events)).reason
 
-    def decide(transactions: Any, level: str) -> order_search.Answer:
+    def decide(transactions: Any, level: str) -> order_search.OrderDecision:
         is_strict = level == levels.STRICT_SERIALIZABLE
-        return order_search.Answer(None) if is_strict else order_search.decide(transactions, level)
+        return order_search.OrderDecision(None) if is_strict else order_search.decide(transactions, level)
 
     monkeypatch.setattr(isolation, "decide", decide)
     answer = assess(judge_registers(events))

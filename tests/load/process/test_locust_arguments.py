@@ -12,7 +12,7 @@ from locust import argument_parser, events
 from swarmproof.commands.cli import app
 from swarmproof.load import options
 from swarmproof.load.options.own import own_option
-from swarmproof.load.startup.arguments import Answer, ArgumentMistake, Question, sort_arguments
+from swarmproof.load.startup.arguments import ArgumentMistake, Question, SortedArguments, sort_arguments
 from swarmproof.load.startup.plan_options import fit, pack, read_options
 
 CLASSES = ["Buyer", "Visitor"]
@@ -52,7 +52,7 @@ def scripts_parser(*, with_ours: bool = True) -> Any:
     return parser
 
 
-def sort(line: str, **more: Any) -> tuple[dict[str, Any], Any, Answer]:
+def sort(line: str, **more: Any) -> tuple[dict[str, Any], Any, SortedArguments]:
     """What the supervisor gets, and what the script gets."""
     command = run_command()
     answer = sort_arguments(Question(shlex.split(line), command.value_counts(), **more), scripts_parser(), CLASSES)

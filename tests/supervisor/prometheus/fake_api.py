@@ -7,7 +7,7 @@ from http.server import BaseHTTPRequestHandler
 from typing import Any
 from urllib.parse import parse_qsl, urlsplit
 
-from swarmproof.records.prometheus import Answer
+from swarmproof.records.prometheus import QueryAnswer
 from swarmproof.supervisor.plan.prometheus_table import PrometheusTable
 from swarmproof.supervisor.prometheus import asking
 from tests.supervisor.prometheus.servers import Reply, serving
@@ -45,7 +45,7 @@ class Fake:
             self.on_timestamps()
         return reply({"resultType": "matrix", "result": result}, **self.extra)
 
-    def ask(self, **keys: Any) -> Answer:
+    def ask(self, **keys: Any) -> QueryAnswer:
         return answer_of(self, self.end_s - self.length_s, self.end_s, **keys)
 
 
@@ -53,7 +53,7 @@ def reply(data: object, **more: object) -> Reply:
     return Reply(json.dumps({"status": "success", "data": data, **more}).encode())
 
 
-def answer_of(handler: Handler, begin_s: float = 0, end_s: float = 1, **keys: Any) -> Answer:
+def answer_of(handler: Handler, begin_s: float = 0, end_s: float = 1, **keys: Any) -> QueryAnswer:
     with serving(handler) as url:
         table = PrometheusTable.model_validate({"url": url, "queries": {"q": "gauge"}, "wait": 0} | keys)
         return asking.ask(table, begin_s, end_s).by_name["q"]

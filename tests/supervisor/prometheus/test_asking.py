@@ -8,7 +8,15 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.records.prometheus import PROMETHEUS_JSON, Answer, Answers, Gap, Series, read_answers, write_answers
+from swarmproof.records.prometheus import (
+    PROMETHEUS_JSON,
+    Answers,
+    Gap,
+    QueryAnswer,
+    Series,
+    read_answers,
+    write_answers,
+)
 from swarmproof.records.promql import Reach, reach_of, selectors_of
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.storage.salvage import SalvagedRun
@@ -188,7 +196,7 @@ def test_a_certificate_of_another_ca_is_refused(tmp_path: Path) -> None:
 
 def test_the_record_keeps_infinities_and_a_damaged_one_has_no_answers(tmp_path: Path) -> None:
     series = Series({"a": "b"}, ((1.0, math.inf),), 5.0, (Gap("b", 6.0, 20.0, 2),))
-    answers, path = Answers({"q": Answer("up", (series,))}, 1.5), tmp_path / PROMETHEUS_JSON
+    answers, path = Answers({"q": QueryAnswer("up", (series,))}, 1.5), tmp_path / PROMETHEUS_JSON
     write_answers(RunDirectory(tmp_path), answers)
     assert read_answers(RunDirectory(tmp_path)) == answers
     path.write_text('{"queries": {"q": 1}}')

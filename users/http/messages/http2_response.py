@@ -13,7 +13,7 @@ from swarmproof.users.http.failures import Malformed
 from swarmproof.users.http.ids import is_echoed
 from swarmproof.users.http.messages.decoding import too_large
 from swarmproof.users.http.messages.http2_messages import head_from
-from swarmproof.users.http.messages.reader import Answer
+from swarmproof.users.http.messages.reader import ParsedResponse
 from swarmproof.users.http.messages.streams import Stream
 
 
@@ -24,12 +24,12 @@ class ResponseReader(Http2Exchange):
 
     def __init__(self, request_id: Any, most_bytes: int, is_head: bool = False, streams: bool = False) -> None:
         self.has_no_body = is_head
-        self.outcome: Answer | BaseException | None = None
+        self.outcome: ParsedResponse | BaseException | None = None
         self.first_byte_ns = self.return_ns = 0
         self._request_id = request_id
         self._most_bytes = most_bytes
         self._streams = streams
-        self._answer: Answer | None = None
+        self._answer: ParsedResponse | None = None
         self._body: bytes | bytearray = b""
 
     @property
@@ -44,7 +44,7 @@ class ResponseReader(Http2Exchange):
         if head.echoes:
             ids = values.get(b"x-request-id", b"") + values.get(b"traceparent", b"")
             echoed = is_echoed(ids, self._request_id)
-        answer = self._answer = Answer(head, b"", echoed)
+        answer = self._answer = ParsedResponse(head, b"", echoed)
         if self._streams:
             answer.stream = Stream(head.encoding)
             self.deadline_ns = 0  # whoever reads it has the timeout
@@ -84,7 +84,7 @@ class ResponseReader(Http2Exchange):
             answer.body, self._body = bytes(self._body), b""
             self._finish(answer)
 
-    def _finish(self, answer: Answer) -> None:
+    def _finish(self, answer: ParsedResponse) -> None:
         self.outcome = answer
         self.return_ns = self._heard_ns()
         self.notify()
@@ -125,7 +125,7 @@ class ResponseReader(Http2Exchange):
 
     def release(self) -> None:
         """An idle lane must not keep a body alive."""
-        if type(self.outcome) is Answer:
+        if type(self.outcome) is ParsedResponse:
             self.outcome = None
             if not self._streams:
                 self._answer = None

@@ -51,7 +51,7 @@ class HttpCall(PendingCall):
         self.streams = streams
 
 
-class Answer:
+class ParsedResponse:
     """One response. `echoed`: whether its head has its request's id; `stream`: its body, if that still comes."""
 
     __slots__ = ("body", "closes", "echoed", "head", "stream")
@@ -101,9 +101,9 @@ class HttpReader(ProtocolSession):
         self._taken = 0
         self._chunks: ChunkedBody | None = None
         self.stream: Stream | None = None
-        self._answers: list[Answer] = []
+        self._answers: list[ParsedResponse] = []
 
-    def whole(self, data: bytes, request_id: Any) -> Answer | None:
+    def whole(self, data: bytes, request_id: Any) -> ParsedResponse | None:
         """The response if `data` is exactly one ordinary response; otherwise None, and `receive_data` must read it.
 
         Only between responses, and not for HEAD or streamed requests.
@@ -120,7 +120,7 @@ class HttpReader(ProtocolSession):
             body = only_chunk(data, head.end)
         if body is None or len(body) > self._most_bytes:
             return None
-        answer = _new(Answer)  # half the cost of calling `__init__`
+        answer = _new(ParsedResponse)  # half the cost of calling `__init__`
         answer.head = head
         answer.closes = head.closes
         answer.body = body
@@ -128,7 +128,7 @@ class HttpReader(ProtocolSession):
         answer.stream = None
         return answer
 
-    def receive_data(self, data: bytes) -> Sequence[Answer]:
+    def receive_data(self, data: bytes) -> Sequence[ParsedResponse]:
         if self.is_between:
             call = next(iter(self.pending.values()), None)
             if type(call) is not HttpCall and (answer := self.whole(data, call and call.request_id)):
@@ -150,7 +150,7 @@ class HttpReader(ProtocolSession):
         if not self.is_between:
             self.error = RemoteProtocolError(TRUNCATED)
 
-    def last_answer(self) -> Answer | None:
+    def last_answer(self) -> ParsedResponse | None:
         """The server has closed: the response whose body ends with that, if it is one."""
         if self._head is None or self._head.size != UNTIL_CLOSE:
             return None
@@ -206,7 +206,7 @@ class HttpReader(ProtocolSession):
         self._head = head
         if streams:
             self.stream = Stream(head.encoding)
-            self._answers.append(Answer(head, b"", self._echoed, self.stream))
+            self._answers.append(ParsedResponse(head, b"", self._echoed, self.stream))
         elif size > self._most_bytes:
             self.failure = too_large(self._most_bytes)
         elif size >= _LARGE_BODY_BYTES:
@@ -268,7 +268,7 @@ class HttpReader(ProtocolSession):
             self.stream = None
         else:
             body = b"".join(self._pieces) if self.large_body is None else self.large_body.getvalue()
-            answer = Answer(self._head, body, self._echoed)
+            answer = ParsedResponse(self._head, body, self._echoed)
             if self._is_head:
                 answer.closes = self._head.says_close
             self._answers.append(answer)
@@ -277,7 +277,7 @@ class HttpReader(ProtocolSession):
         self._head = self._chunks = self.large_body = None
 
 
-def example(answer: Answer) -> bytes:
+def example(answer: ParsedResponse) -> bytes:
     """Its head and the beginning of its body, for the records."""
     head = answer.head
     fields = "".join(f"{name}: {value}\n" for name, value in head.fields)

@@ -8,7 +8,7 @@ from swarmproof.client.recording.failures import ConnectFailed
 from swarmproof.load.tracking.call_log import SKIPPED, CallLog, log_for, request_key, skips
 from swarmproof.load.tracking.call_outcomes import CallOutcome
 from swarmproof.records.histories.attempts import READING, Delivery
-from swarmproof.users.http.messages.reader import Answer
+from swarmproof.users.http.messages.reader import ParsedResponse
 from swarmproof.users.http.transport.connection import HttpConnection
 
 
@@ -24,12 +24,12 @@ def log_unless_skipped(method: str, name: object) -> CallLog | None:
 
 def exchange_observed(  # noqa: PLR0917  # keywords are slower
     log: CallLog, attempt: CallOutcome, connection: HttpConnection, request_id: Any, data: bytes, call: PendingCall
-) -> Answer:
+) -> ParsedResponse:
     """Send an attempt that has begun in `log`, and return its response."""
     if log.in_block:
         attempt.peer = connection.peer
     try:
-        answer: Answer = connection.exchange(request_id, data, call)
+        answer: ParsedResponse = connection.exchange(request_id, data, call)
     except BaseException as error:
         fail_attempt(log, attempt, error)
         raise

@@ -19,7 +19,7 @@ from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.run.load_kinds import OTHER_PROTOCOL
 from swarmproof.users.http.messages.http2_messages import translate_request
 from swarmproof.users.http.messages.http2_response import ResponseReader
-from swarmproof.users.http.messages.reader import Answer, HttpCall
+from swarmproof.users.http.messages.reader import HttpCall, ParsedResponse
 from swarmproof.users.http.messages.streams import Stream
 from swarmproof.users.http.transport.connecting import Terms, connect
 from swarmproof.users.http.transport.connection import HttpConnection, NotTaken
@@ -129,7 +129,7 @@ class Lane:
     def next_id(self) -> Any:
         return self._connection.next_id()
 
-    def exchange(self, request_id: Any, data: bytes, call: PendingCall) -> Answer:
+    def exchange(self, request_id: Any, data: bytes, call: PendingCall) -> ParsedResponse:
         """Send an HTTP/1.1 request as a stream. One that a closing connection did not process moves to another."""
         block, body, closes = translate_request(data, self._is_tls)
         is_head, streams = (call.is_head, call.streams) if type(call) is HttpCall else (False, False)
@@ -151,7 +151,7 @@ class Lane:
                     call.call_ns = call.call_ns or reader.sent_ns
                     call.first_byte_ns = reader.first_byte_ns
                 outcome = reader.outcome
-                if type(outcome) is Answer:
+                if type(outcome) is ParsedResponse:
                     call.return_ns = reader.return_ns
                     self._answered_on = connection
                     reader.release()

@@ -20,7 +20,7 @@ from swarmproof.load.tracking.redirect_steps import FOLLOWING, RedirectStep
 from swarmproof.users.http.cookies import Cookies
 from swarmproof.users.http.failures import TooManyRedirects
 from swarmproof.users.http.messages.encoder import NO_BODY, Body, Encoder, Template, header_text
-from swarmproof.users.http.messages.reader import Answer, HttpCall
+from swarmproof.users.http.messages.reader import HttpCall, ParsedResponse
 from swarmproof.users.http.messages.urls import follow
 from swarmproof.users.http.transport.attempts import exchange_observed, fail_attempt
 from swarmproof.users.http.transport.connection import HttpConnection, NotTaken
@@ -80,9 +80,9 @@ class Trip:
         self.request_id: Any = None
         self.sent = b""  # the last request
         self.connection: BaseConnection | None = None  # the last one
-        self.answer: Answer | None = None
+        self.answer: ParsedResponse | None = None
         self.last = template, body  # what the answer is to: another request than the first after redirects
-        self.history: list[tuple[Template, Answer]] = []
+        self.history: list[tuple[Template, ParsedResponse]] = []
 
     @property
     def label(self) -> str:
@@ -110,7 +110,7 @@ class RoundTrips:
         self._encoder = encoder
         self._cookies = cookies
 
-    def make(self, trip: Trip, begun: Answer | RequestFailure | None = None) -> Answer:
+    def make(self, trip: Trip, begun: ParsedResponse | RequestFailure | None = None) -> ParsedResponse:
         """Send it, and bring the response. Raises RequestFailure; `trip` has the times in any case.
 
         `begun`: the outcome of the first request if that has been sent already.
@@ -142,7 +142,7 @@ class RoundTrips:
             fields = template.method, template.url, monotonic_ns(), ()
             FOLLOWING[getcurrent()] = tuple.__new__(RedirectStep, fields)  # without the constructor's Python frame
 
-    def _redirected(self, template: Template, body: Body, answer: Answer) -> tuple[Template, Body]:
+    def _redirected(self, template: Template, body: Body, answer: ParsedResponse) -> tuple[Template, Body]:
         """The request that the server asks for instead."""
         url, address, target = follow(template.url, _as_utf8(answer.head.location))
         method, fields = template.method, template.fields
@@ -165,7 +165,7 @@ class RoundTrips:
         found = self._encoder.template(method, url, headers | dict.fromkeys(dropped), authorization=own_login)
         return found, body
 
-    def _step(self, trip: Trip, template: Template, body: Body) -> Answer:
+    def _step(self, trip: Trip, template: Template, body: Body) -> ParsedResponse:
         """One request and its response."""
         assert template.address is not None
         connections = self.pool.to(template.address)
@@ -182,7 +182,7 @@ class RoundTrips:
             else:
                 call = connection.call if self.pool.depth == 1 else PendingCall()
                 call.call_ns = call.first_byte_ns = call.return_ns = 0
-            answer: Answer | None = None
+            answer: ParsedResponse | None = None
             was_used = False
             gives_back = True
             try:
@@ -220,7 +220,7 @@ class RoundTrips:
                 if gives_back:
                     connections.give(connection)
 
-    def _hold(self, connections: Connections, connection: HttpConnection, answer: Answer) -> bool:
+    def _hold(self, connections: Connections, connection: HttpConnection, answer: ParsedResponse) -> bool:
         """Keep the connection until the stream has ended; False if it has already."""
         stream = answer.stream
         assert stream is not None

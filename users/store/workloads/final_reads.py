@@ -3,14 +3,14 @@
 from collections.abc import Sequence
 from typing import Protocol, Unpack
 
-lazy from swarmproof.users.store.asking import Answer, Where
+lazy from swarmproof.users.store.asking import StoreAnswer, Where
 lazy from swarmproof.users.store.client import StoreClient
 
 
 class Read(Protocol):
     """Reads one list, set, ... with this client: `client.members(name, **where)`."""
 
-    def __call__(self, client: StoreClient, name: str, /, **where: Unpack[Where]) -> Answer | None: ...
+    def __call__(self, client: StoreClient, name: str, /, **where: Unpack[Where]) -> StoreAnswer | None: ...
 
 
 def read_at_all_nodes(client: StoreClient, names: Sequence[str], read: Read) -> None:

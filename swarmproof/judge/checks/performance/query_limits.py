@@ -20,11 +20,11 @@ from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.distribution import LARGEST, Distribution
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.metrics import OF_SCRIPT
-from swarmproof.records.prometheus import Answer, Series
+from swarmproof.records.prometheus import QueryAnswer, Series
 from swarmproof.records.promql import Reach, reach_of
 
 
-def evaluate_query(limit: Limit, name: str, answer: Answer | None, period: Period, store: LatencyStore) -> Result:
+def evaluate_query(limit: Limit, name: str, answer: QueryAnswer | None, period: Period, store: LatencyStore) -> Result:
     """`answer` is None if the run has not stored one. `store` has the names that the query's could be taken for."""
     if why := why_not_for_query(limit):
         return Result.unknown(limit, Message(why))
@@ -66,7 +66,7 @@ def _why_ambiguous(limit: Limit, name: str, store: LatencyStore) -> Message | No
     return Message(f"{name} names both a query and {other}", f"write {{{QUERY_PREFIX}{name}}} or {{{prefix}{name}}}")
 
 
-def _readings(limit: Limit, answer: Answer, period: Period) -> list[OfSeries]:
+def _readings(limit: Limit, answer: QueryAnswer, period: Period) -> list[OfSeries]:
     """Return one for each series: the worst first, and those without a figure last."""
     reach = reach_of(answer.query)
     inner = period.inner(reach)

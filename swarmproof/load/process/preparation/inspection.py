@@ -11,14 +11,14 @@ from typing import Any, NoReturn
 from swarmproof.core.portable import system
 from swarmproof.load.locust_adapter.parsers import actions_by_flag
 from swarmproof.load.locust_adapter.startup import import_locust_quickly, load_without_working_directory
-from swarmproof.load.startup.arguments import Answer, ArgumentMistake, LocustfileInfo, Question, sort_arguments
+from swarmproof.load.startup.arguments import ArgumentMistake, LocustfileInfo, Question, SortedArguments, sort_arguments
 from swarmproof.load.startup.jobs import IMPORT_WITHIN_S, InspectJob
 from swarmproof.load.startup.settings import BUILT_IN, USER_SCRIPT, Settings, install
 from swarmproof.records.loads.load import LoadError
 
 
 def inspect_and_exit(job: InspectJob) -> NoReturn:
-    """Write {"answer": an Answer, "files": the imported files} or {"refused": a message}, and end the process.
+    """Write {"answer": a SortedArguments, "files": the imported files} or {"refused": a message}, and end the process.
 
     After an exception, the traceback is in the log, and "has_invalid_load" says whether a `Load` raised it.
     """
@@ -90,7 +90,7 @@ def _inspect(question: Question) -> dict[str, Any]:
         sys.exit(1)
     shape = next(iter(shapes.values()), None)  # Locust runs the first
     ignores_run_time = shape is not None and not shape.use_common_options
-    answer = Answer()
+    answer = SortedArguments()
     if question.checks_words:
         answer = sort_arguments(question, parser, user_classes, ignores_run_time=ignores_run_time)
     answer.locustfiles = ",".join(names)

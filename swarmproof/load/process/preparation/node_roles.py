@@ -17,7 +17,7 @@ from locust.env import Environment
 
 from swarmproof.load.locust_adapter.listeners import listeners_of, prepend_listener
 from swarmproof.load.startup.jobs import RolesJob
-from swarmproof.targets.role_server import DETAIL_CHARS, Answer, serve
+from swarmproof.targets.role_server import DETAIL_CHARS, RoleAnswer, serve
 from swarmproof.targets.stores.store import Standing, Store
 
 #: What code raises when it lacks something that `on_start` or an `init` listener provides.
@@ -31,7 +31,7 @@ class _Asker:
         self._user, self._access, self._node, self._set_up = user, access, node, set_up
         self._store: Any = None
 
-    def __call__(self) -> Answer:
+    def __call__(self) -> RoleAnswer:
         try:
             with gevent.Timeout(self._node.timeout_s):
                 if self._store is None:
@@ -39,10 +39,12 @@ class _Asker:
                     self._store.connection = self._store.connect(self._node)
                 found = self._store.standing()
             if found is None:
-                return Answer(None, "standing() returned None")
+                return RoleAnswer(None, "standing() returned None")
             if not isinstance(found, Standing):
-                return Answer(None, f"it returned {type(found).__name__}, not Standing", is_broken=True)
-            return Answer((bool(found.leads), int(found.term or 0), int(found.position or 0), bool(found.leader_known)))
+                return RoleAnswer(None, f"it returned {type(found).__name__}, not Standing", is_broken=True)
+            return RoleAnswer(
+                (bool(found.leads), int(found.term or 0), int(found.position or 0), bool(found.leader_known))
+            )
         except (Exception, gevent.Timeout) as error:
             store, self._store = self._store, None
             with gevent.Timeout(self._node.timeout_s, False), suppress(Exception):
@@ -50,7 +52,7 @@ class _Asker:
             if isinstance(error, _NOT_SET_UP):
                 self._set_up()
             detail = self._access.without_password(f"{type(error).__name__}: {error}")
-            return Answer(None, detail[:DETAIL_CHARS], rest_s=0.05)
+            return RoleAnswer(None, detail[:DETAIL_CHARS], rest_s=0.05)
 
 
 def _askers(environment: Environment, job: RolesJob) -> list[_Asker]:

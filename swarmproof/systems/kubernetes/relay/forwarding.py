@@ -10,7 +10,7 @@ from functools import partial
 from typing import Final
 
 from swarmproof.records.run.observations import Observation
-from swarmproof.systems.kubernetes.addresses import Answer, Way
+from swarmproof.systems.kubernetes.addresses import PortState, Way
 from swarmproof.systems.kubernetes.definition import Definition, tcp_ports
 from swarmproof.systems.kubernetes.permissions import require
 from swarmproof.systems.kubernetes.pod import Pod
@@ -60,7 +60,7 @@ class Relay:
     def is_used(self) -> bool:
         return bool(self._listeners)
 
-    def probe(self, service: Object, port: int) -> Answer | None:
+    def probe(self, service: Object, port: int) -> PortState | None:
         """Return how the Service answers the relay's pod; None if there is an `obstacle`."""
         if not (self._session or self.obstacle):
             try:
@@ -70,7 +70,7 @@ class Relay:
         if self._session is None:
             return None
         address = self._destination(service, port)
-        return self._session.probe(*address) if address else Answer.REFUSES
+        return self._session.probe(*address) if address else PortState.REFUSES
 
     def listen(self, service: Object, port: int) -> Way:
         """Return a new address that leads to this port, which has accepted a `probe`."""

@@ -9,7 +9,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Final
 
-from swarmproof.systems.kubernetes.addresses import Answer
+from swarmproof.systems.kubernetes.addresses import PortState
 from swarmproof.systems.kubernetes.relay import inside
 from swarmproof.systems.kubernetes.relay.health import HEARTBEAT_S, Health
 from swarmproof.targets.kubernetes_api import ApiUnreachable, multiplexer
@@ -52,15 +52,15 @@ class Session:
         if self.ended.is_set():
             raise TargetError(self._failure)
 
-    def probe(self, host: str, port: int) -> Answer:
+    def probe(self, host: str, port: int) -> PortState:
         number = next(self._numbers)
         reply = self._probes[number] = queue.SimpleQueue()
         self._loop.send(OPEN, number, json.dumps([host, port]).encode())
         self._loop.send(END, number)
         with suppress(queue.Empty):
             error = reply.get(timeout=_PROBE_WITHIN_S)
-            return {"": Answer.ACCEPTS, "ECONNREFUSED": Answer.REFUSES}.get(error, Answer.SILENT)
-        return Answer.SILENT
+            return {"": PortState.ACCEPTS, "ECONNREFUSED": PortState.REFUSES}.get(error, PortState.SILENT)
+        return PortState.SILENT
 
     def carry(self, client: socket.socket, host: str, port: int) -> None:
         """Take over the client's socket, and connect it to this address."""

@@ -13,7 +13,7 @@ from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.observations import read_observations
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.supervisor.thread_errors import observe_thread_errors
-from swarmproof.users.store.asking import Answer
+from swarmproof.users.store.asking import StoreAnswer
 from swarmproof.workloads.sets.tasks import LARGE, Sets
 from tests.load.script.user_code.script_runs import Runs, exit_code, extended, observed, run
 from tests.locustfiles.runs import run_locust
@@ -186,8 +186,8 @@ def test_resends_of_protocol_clients_agree_with_the_server(tmp_path: Path, scena
     assert (result.errors, result.exit_code) == ({}, 0)
 
 
-@pytest.mark.parametrize(("answer", "retired"), [(Answer(None, False), []), (Answer(range(LARGE)), ["key"])])
-def test_the_set_workload_accepts_a_read_that_the_store_declined(answer: Answer, retired: list[str]) -> None:
+@pytest.mark.parametrize(("answer", "retired"), [(StoreAnswer(None, False), []), (StoreAnswer(range(LARGE)), ["key"])])
+def test_the_set_workload_accepts_a_read_that_the_store_declined(answer: StoreAnswer, retired: list[str]) -> None:
     found: list[str] = []
     keys = SimpleNamespace(append_key=lambda: "key", retire=found.append)
     client: Any = SimpleNamespace(members=lambda *_, **__: answer)

@@ -12,7 +12,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from swarmproof.systems.kubernetes.addresses import Answer
+from swarmproof.systems.kubernetes.addresses import PortState
 from swarmproof.systems.kubernetes.relay.health import Health
 from swarmproof.systems.kubernetes.relay.listener import Listener
 from swarmproof.systems.kubernetes.relay.manifest import MAIN
@@ -82,11 +82,11 @@ def test_half_closes_and_resets_arrive_and_a_refusal_is_no_empty_reply(relay) ->
         with pytest.raises(ConnectionResetError):
             other.recv(1)
 
-    assert (relay.probe(), len(relay.limits())) == (Answer.ACCEPTS, 1)
+    assert (relay.probe(), len(relay.limits())) == (PortState.ACCEPTS, 1)
     relay.server.close()
     with pytest.raises(ConnectionResetError):
         relay.connect().recv(1)
-    assert (relay.probe(), len(relay.limits()), relay.failures()) == (Answer.REFUSES, 2, [])
+    assert (relay.probe(), len(relay.limits()), relay.failures()) == (PortState.REFUSES, 2, [])
 
 
 def test_an_early_reply_arrives_before_the_reset_of_an_upload(relay) -> None:

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from swarmproof.systems.kubernetes import entrances
-from swarmproof.systems.kubernetes.addresses import Answer
+from swarmproof.systems.kubernetes.addresses import PortState
 from swarmproof.systems.kubernetes.definition import Definition
 from swarmproof.systems.kubernetes.relay import forwarding
 from swarmproof.targets.runtime.errors import TargetNotReady
@@ -33,7 +33,7 @@ class SlowNode:
     def remove(self): ...
 
     def probe(self, *_):
-        return Answer.ACCEPTS if self.now_s >= self._routed_s else Answer.SILENT
+        return PortState.ACCEPTS if self.now_s >= self._routed_s else PortState.SILENT
 
 
 def find_way(node, monkeypatch):

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from swarmproof.judge.case import Case
     from swarmproof.judge.checks.delivery.undelivered import EmptyArrivals
     from swarmproof.judge.checks.performance.query_periods import Period
-    from swarmproof.records.prometheus import Answer, Series
+    from swarmproof.records.prometheus import QueryAnswer, Series
     from swarmproof.records.promql import Reach
 
 
@@ -164,7 +164,7 @@ class OfAnswer(Reading):
     """What Prometheus answered to the query of a limit, before any series is measured."""
 
     #: None if the run has not stored one.
-    answer: Answer | None
+    answer: QueryAnswer | None
     period: Period
 
 
@@ -173,7 +173,7 @@ class OfSeries(Reading):
     """One series of a Prometheus query. `measured` is the figure of the values whose whole reach lies in the period."""
 
     limit: Limit
-    answer: Answer
+    answer: QueryAnswer
     series: Series
     period: Period
     reach: Reach
