@@ -1,6 +1,6 @@
 """CPU time of every client row, as a multiple of that in another checkout. Linux only.
 
-    python -m benchmarks.against ../released        that checkout needs its `make setup`
+    python -m benchmarks.against ../released        0.6.0 or later, after its `make setup`
     python -m benchmarks.against . --logs           the cost of the search for secrets
 
 Both versions run their benchmark at the same time on the same core, so a change of the machine's speed affects both.
@@ -28,8 +28,8 @@ MAX_RATIO: Final = 1.03
 
 # Released benchmarks have no common machine-readable output, but they all log a round in this form.
 _COST: Final = re.compile(r"swarmproof: ([\d.]+) µs")
-# Both checkouts run this one's client, because older ones leave out the account of users and tasks.
-_CLIENT: Final = ROOT / "benchmarks" / "client.py"
+# Each checkout runs its own client, because it imports internal modules, which move between releases.
+_CLIENT: Final = "benchmarks/client.py"
 _PROTOCOL: Final = """import json, os, subprocess, sys
 from benchmarks.compare import RUN_WITHIN_S, target
 from benchmarks.cores import FIRST, on_cores
@@ -50,7 +50,7 @@ def rows(seconds: int) -> dict[str, list[str]]:
     for row in compare.ROWS:
         if not row.client.startswith("stock"):
             options = [f"--depth={row.depth}", f"--seconds={seconds}", *(["--engine"] if row.engine else [])]
-            commands[row.name] = ["-c", _PROTOCOL, row.target, str(_CLIENT), *options, row.client]
+            commands[row.name] = ["-c", _PROTOCOL, row.target, _CLIENT, *options, row.client]
     once = ["--tools=swarmproof", "--rounds=1", f"--seconds={seconds}"]
     for name, requests in traffic.ROWS.items():
         commands[requests.title] = ["-m", "benchmarks.http_traffic", f"--rows={name}", *once]

@@ -5,8 +5,6 @@
 Users are swarmproof's or those of a bare loop. The CPU is that of this process alone (getrusage), counted between two
 moments well inside the run, together with the round trips that were *checked and recorded* between them. Everything is
 on: Locust's statistics, the histograms, the account of users and tasks, the run directory's records.
-
-`benchmarks.against` runs this file with the package of an older checkout too.
 """
 
 from gevent import monkey

@@ -50,7 +50,8 @@ def is_gevents(function):
 
 
 def test_the_source_has_no_loose_attributes():
-    folders = ("swarmproof/load", "swarmproof/records", "swarmproof/workloads", "users", "locustfiles")
+    packages = ("client", "load", "records", "web", "workloads")
+    folders = (*(f"swarmproof/{name}" for name in packages), "users", "locustfiles")
     sources = {file: file.read_text("utf-8") for folder in folders for file in (ROOT / folder).rglob("*.py")}
     found = {file: loose_attributes(source) for file, source in sources.items() if CANDIDATE.search(source)}
     assert found

@@ -21,7 +21,7 @@ from swarmproof.faults import schedule
 from swarmproof.supervisor.plan import aims, graph, networks
 
 COUNTED = {
-    graph.Graph.__init__.__code__: "graph",
+    graph.DependencyGraph.__init__.__code__: "graph",
     aims.Aims.__init__.__code__: "aims",
     needs.resolve_fault.__code__: "fault",
     networks.choose_network.__code__: "network",

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support import leftovers, programs
+from tests.support import programs
 
 PLAN = """
 target = [{ kind = "flat", nodes = 2, settings = { shared = %s } }]
@@ -21,7 +21,7 @@ def test_verdict(shared: str, exit_code: int, tmp_path: Path, monkeypatch: pytes
     package.mkdir()
     (package / "METADATA").write_text("Name: flat\nVersion: 1\n")
     (package / "entry_points.txt").write_text("[swarmproof.systems]\nflat = tests.targets.leaderless:SYSTEM\n")
-    monkeypatch.setattr(leftovers, "ROOT", f"{leftovers.ROOT}{os.pathsep}{tmp_path}")
+    monkeypatch.setattr(programs, "ROOT", f"{programs.ROOT}{os.pathsep}{tmp_path}")
     (tmp_path / "plan.toml").write_text(PLAN % shared)
     done = programs.swarmproof("run", "plan.toml", directory=tmp_path)
     assert done.returncode == exit_code, done.stdout + done.stderr

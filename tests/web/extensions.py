@@ -10,7 +10,7 @@ SECOND = 1_000_000_000
 
 
 def extension_of(run: RunDirectory | None, state: str, *, start_ns: int = 0, store: LatencyStore | None = None) -> Any:
-    """What `Live` looks at, without a Locust."""
+    """What `LiveRun` looks at, without a Locust."""
     runner = SimpleNamespace(state=state, user_count=3, errors={})
     options = SimpleNamespace(run_dir=str(run.path) if run else "")
     return SimpleNamespace(

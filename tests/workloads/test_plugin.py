@@ -36,7 +36,7 @@ def install(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Install
         (info / "METADATA").write_text("Name: journal\nVersion: 1\n")
         (info / "entry_points.txt").write_text(f"[swarmproof.workloads]\njournal = {reference}\n")
         monkeypatch.syspath_prepend(info.parent)
-        monkeypatch.setattr("tests.support.leftovers.ROOT", f"{Path(__file__).parents[2]}:{info.parent}")
+        monkeypatch.setattr("tests.support.programs.ROOT", f"{Path(__file__).parents[2]}:{info.parent}")
         forget()
 
     yield install

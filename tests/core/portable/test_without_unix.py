@@ -16,9 +16,9 @@ from tests.core.portable.without_unix.unix_names import ATTRIBUTES, MODULES
 from tests.support.processes import ROOT
 
 WITHOUT_UNIX = {"PYTHONPATH": os.pathsep.join((str(Path(__file__).with_name("without_unix")), str(ROOT)))}
-SUPERVISOR = ("running.", "targets.", "faults")
+SUPERVISOR = ("supervisor.", "targets.", "faults")
 #: The parts of those packages that scripts need too.
-SHARED = re.compile(r"running\.(api|plan)\b|targets\.(stores\b|runtime\b(?!\.(guard|process)$))")
+SHARED = re.compile(r"supervisor\.(api|plan)\b|targets\.(stores\b|runtime\b(?!\.(guard|process)$))")
 #: They start targets or inject faults.
 FOR_UNIX = (
     *("faults/", "systems/", "targets/", "core/portable/unix.py"),

@@ -35,7 +35,10 @@ from tests.support.real_runs import CAP_S, RealRun
 #: The functions of these files and folders get errors.
 SOURCES = tuple(
     str(ROOT / "swarmproof" / path)
-    for path in ("judge/checks/performance", "report/comparison", "supervisor/prometheus", "records/promql.py")
+    for path in (
+        *("judge/checks/performance", "report/comparison", "supervisor/prometheus", "records/promql.py"),
+        *(f"judge/checks/delivery/{name}.py" for name in ("lateness_discount", "undelivered", "untimed")),
+    )
 )
 TOOL = 4  # one that Python reserves for no debugger or profiler
 STARTS = sys.monitoring.events.PY_START

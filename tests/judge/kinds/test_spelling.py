@@ -29,7 +29,10 @@ VALUES = {
     "--claims": "'no lost writes'",
 }
 #: The folders whose sentences every way of running prints, and the files in them that only other commands use.
-ADVICE = ("judge/checks", "judge/kinds", "judge/outages", "report/topics", "workloads/bank", "core/message.py")
+ADVICE = (
+    *("judge/checks", "judge/kinds", "judge/outages", "workloads/bank", "core/message.py"),
+    *("report/advice", "report/topics", "report/failures.py", "report/ledgers.py"),
+)
 NOT_ADVICE = ("report/topics/commands.py", "judge/kinds/spelling.py")
 #: Only an election test has that check. `try` gets the second, and the third is named only where it was given.
 OF_ONE_COMMAND = {"--within", "--repeat", "--receive-times", "--fault", "--run", "--at"}

@@ -24,7 +24,7 @@ from swarmproof.systems.kubernetes.sources.manifests import tables_in
 from swarmproof.targets.base import FaultUse
 from swarmproof.targets.kubernetes_api import ApiError
 from swarmproof.targets.runtime.errors import TargetError
-from tests.systems.kubernetes.cases.plans import BACKEND, PASSWORD, created, in_namespace, plan_with
+from tests.systems.kubernetes.cases.plans import BACKEND, PASSWORD, created, in_namespace, kubeconfig, plan_with  # noqa: F401
 from tests.systems.kubernetes.target_manifests import named, service, workload
 from tests.systems.kubernetes.target_runs import write_plan
 

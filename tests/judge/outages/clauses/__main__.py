@@ -19,7 +19,8 @@ from tests.judge.outages.clauses.instrumenting import Clause, Rules
 from tests.judge.outages.clauses.trial import Memory, Trial
 
 RULES = re.compile(
-    r"judge/outages/|records/service/|judge/.*/backlogs|loads/spikes"
+    r"judge/outages/|records/service/|judge/.*/backlogs|derived/spikes"
+    r"|tracking/(class|user)_service|measurements/(sender|latency/recorded_counts)"
     r"|availability/(liveness|write_recovery|recovery_evidence|outages|unserved|slowdowns)"
 )
 #: These are tested with the reports, the histories and the tasks.
@@ -31,7 +32,7 @@ IMPORTS = re.compile(
 )
 #: Their cases are many and slow. The search finds the few that matter.
 SWEEPS = re.compile(r"shapes/|simulator/test_properties|planted/|tests/documents/")
-PYTEST = "-qq --assert=plain --capture=sys -p no:cacheprovider --job main --job further --job truth --timeout=60"
+PYTEST = "-qq --assert=plain --capture=sys -p no:cacheprovider --job main --job further --timeout=60"
 MEMORY = Path("build/clauses.pickle")
 MAX_UNNOTICED = 0.1
 
