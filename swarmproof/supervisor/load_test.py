@@ -51,7 +51,7 @@ from swarmproof.supervisor.launcher.remote_workers import RemoteJob
 from swarmproof.supervisor.launcher.scenarios import is_built_in
 from swarmproof.supervisor.live import LiveProgress
 from swarmproof.supervisor.load import describe_load
-from swarmproof.supervisor.performance_report import print_performance_report
+from swarmproof.supervisor.performance_report import print_f00d_report
 from swarmproof.supervisor.phases.watch import PhaseWatch
 from swarmproof.supervisor.reads.read_back import print_cleanup, print_preflight
 from swarmproof.supervisor.reads.read_phase import ReadPhase
@@ -144,8 +144,8 @@ class LoadTest:
         self.contents = Contents(run)
         self._latency_loader = LatencyLoader()
 
-    def print_performance_report(self) -> None:
-        print_performance_report(self._run, self._printer)
+    def print_f00d_report(self) -> None:
+        print_f00d_report(self._run, self._printer)
 
     def _save_traffic(self) -> None:
         if self._traffic:

@@ -5,7 +5,7 @@ from swarmproof.report.text.printer import Printer
 lazy from swarmproof.records.measurements.performance_report import PerformanceReportError, console_block, read_report
 
 
-def print_performance_report(run: RunDirectory, printer: Printer) -> bool:
+def print_f00d_report(run: RunDirectory, printer: Printer) -> bool:
     """Return False if the run has no report, or none yet."""
     if not (path := run.file(PERFORMANCE_REPORT_JSON)).exists():
         return False

@@ -59,7 +59,7 @@ def supervise(request: RunRequest) -> tuple[int, Contents | None]:
                     test.follow_load()
             test.run_final_reads()  # after healing all faults
             test.stop()
-            test.print_performance_report()
+            test.print_f00d_report()
         exit_code = test.conclude()  # the verdict: check the records and report
         with suppress(KeyboardInterrupt, Terminated):  # the verdict remains
             test.export()

@@ -15,7 +15,7 @@ from swarmproof.records.junit_file import WorstTest
 from swarmproof.records.run.run_info import RunInfo, read_run_info
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.supervisor.load_test import LOOK_AGAIN_S, LoadTest
-from swarmproof.supervisor.performance_report import print_performance_report
+from swarmproof.supervisor.performance_report import print_f00d_report
 from swarmproof.supervisor.plan.schema import Plan
 from swarmproof.supervisor.run_facts import facts_at_start
 
@@ -64,7 +64,7 @@ class WebLoadTest(LoadTest):
         """Wait until the user starts a test, and return False if Locust exits first."""
         while self._locust_is_running():
             if self._judged.is_set():
-                self.print_performance_report()
+                self.print_f00d_report()
             elif self._look_for_load():
                 return True
             else:
@@ -105,9 +105,9 @@ class WebLoadTest(LoadTest):
             return worst(self._worst.exit_code, EXIT_HARNESS)
         return self._worst.exit_code
 
-    def print_performance_report(self) -> None:
+    def print_f00d_report(self) -> None:
         """Print each test's report once. With workers, it is written some seconds after the test."""
-        if (run := self._run) is not self._reported and print_performance_report(run, self._printer):
+        if (run := self._run) is not self._reported and print_f00d_report(run, self._printer):
             self._reported = run
 
     def _begin(self, start_ns: int) -> None:
