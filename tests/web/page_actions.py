@@ -5,6 +5,9 @@ import urllib.error
 import urllib.request
 from typing import Any
 
+#: How long tests wait for the web UI.
+WITHIN_S = 60.0
+
 
 def act(address: str, body: object, **headers: str) -> tuple[int, dict[str, str]]:
     request = urllib.request.Request(

@@ -16,7 +16,7 @@ from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import RunDirectory
 from tests.support.processes import wait_until
 from tests.support.real_runs import RealRun
-from tests.web.deadlines import WITHIN_S
+from tests.web.page_actions import WITHIN_S
 
 SCENARIO = str(Path(__file__).with_name("session_scenario.py"))
 LIMIT = ("--threshold", "p50<1s")

@@ -15,8 +15,8 @@ from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.support.browser import chromium, keep
 from tests.support.processes import wait_until
 from tests.support.real_runs import RealRun
-from tests.web.deadlines import WITHIN_S
 from tests.web.guarded_ui import guarded_ui
+from tests.web.page_actions import WITHIN_S
 
 SCENARIO = str(Path(__file__).with_name("form_scenario.py"))
 SECRETS = {"pin": "Canary7pin", "api_token": "Canary7token", "mirror": "http://ann:Canary7url@127.0.0.1/a"}

@@ -7,8 +7,7 @@ import pytest
 from swarmproof.judge.checks.delivery.balance import Gap
 from swarmproof.judge.kinds import COUNTS_DIFFER
 from swarmproof.records.measurements.latency import LatencyStore
-from tests.end_to_end.planted.counting_server import SERVER
-from tests.end_to_end.planted.sweep import HERE
+from tests.end_to_end.planted.sweep import HERE, SERVER
 from tests.support.processes import wait_until
 from tests.support.real_runs import RealRun
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.end_to_end.planted.counting_server import SERVER
+from tests.end_to_end.planted.sweep import SERVER
 from tests.support.processes import wait_until
 from tests.support.real_runs import RealRun
 

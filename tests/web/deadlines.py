@@ -1,3 +1,0 @@
-"""How long tests wait for the web UI."""
-
-WITHIN_S = 60.0
