@@ -29,6 +29,14 @@ PACKAGES = (
 FOR_THE_SCRIPT = {f"swarmproof.client.recording.{name}" for name in ("check_answers", "expectations", "failures")}
 #: The guards themselves, and the record of an attempt, which the script's ledger blocks read.
 NOT_OBSERVING = {"swarmproof.load.tracking.internal_errors", "swarmproof.load.tracking.call_outcomes"}
+#: These share a package with the observing code, but not all their functions run within a guard.
+UNGUARDED = {
+    "swarmproof.client.recording.start_requests",
+    *(f"swarmproof.load.tracking.{name}" for name in ("hidden_failures", "recorder", "request_watches")),
+    *(f"swarmproof.load.process.measuring.{name}" for name in ("available_memory", "memory_forecast", "progress")),
+    "swarmproof.load.process.output.metrics_options",
+}
+LEFT_OUT = FOR_THE_SCRIPT | NOT_OBSERVING | UNGUARDED
 #: This one calls the script's task, so no guard may enclose it.
 AROUND_THE_SCRIPT = "execute_task"
 #: These record nothing either. The script's early import calls them, and may fail: Locust then repeats that check.
@@ -69,7 +77,7 @@ class Finder:
     @staticmethod
     def find_spec(name, path=None, _target=None):
         is_wanted = name == PLANTED.partition(":")[0] if PLANTED else name.startswith(PACKAGES)
-        if is_wanted and name not in FOR_THE_SCRIPT | NOT_OBSERVING and (spec := PathFinder.find_spec(name, path)):
+        if is_wanted and name not in LEFT_OUT and (spec := PathFinder.find_spec(name, path)):
             spec.loader = Loader(name, spec.origin)
             return spec
         return None
