@@ -29,8 +29,10 @@ class OptionMistake(Exception):
 offered: dict[str, Option] = {}
 #: The modules that have offered each option.
 offered_by: dict[str, set[str]] = {}
-#: The rows whose values a user module has widened, or whose names a system has taken.
+#: The rows whose values a user module has widened.
 _replaced: dict[str, Option] = {}
+#: The options of systems that have the name of a row, until the built-in user of that row offers it.
+_taken: dict[str, Option] = {}
 
 
 @functools.cache
@@ -39,7 +41,7 @@ def store_options() -> dict[str, StoreOption]:
     found: dict[str, StoreOption] = {}
     for _, system in sorted(SYSTEMS.usable().items(), key=lambda item: bool(SYSTEMS.plugin(item[0]))):
         found |= {one.name: one for one in system.options if one.name not in found and _is_free(one.name)}
-    _replaced.update({name: _row_of_system(option) for name, option in found.items() if name in OPTIONS})
+    _taken.update({name: _row_of_system(option) for name, option in found.items() if name in OPTIONS})
     return found
 
 
@@ -59,7 +61,7 @@ def option_conflict(scheme: str) -> str:
 
 def _row(name: str) -> Option:
     """The systems are loaded only for one of their options."""
-    return _replaced.get(name) or OPTIONS.get(name) or _row_of_system(store_options()[name])
+    return _taken.get(name) or _replaced.get(name) or OPTIONS.get(name) or _row_of_system(store_options()[name])
 
 
 def _row_of_system(option: StoreOption) -> Option:
@@ -77,6 +79,8 @@ def offer(*names: str) -> None:
     """Make these options (of the table or of a system) part of the command line and the web form."""
     module = sys._getframe(1).f_globals.get("__name__", "")
     for name in names:
+        if module.startswith("swarmproof.users."):
+            _taken.pop(name, None)
         offered[name] = _row(name)
         offered_by.setdefault(name, set()).add(module)
 
