@@ -95,11 +95,15 @@ class RequestLife:
         reply: Any,
         sent: Any,
         allowed: RequestFailure | None,
+        instead: str = "",
     ) -> None:
-        """End a request whose reply is correct, or is an error that the script has `allowed`."""
+        """End a request whose reply is correct, or is an error that the script has `allowed`.
+
+        `instead` is kept for examples in place of the reply, which Locust's listeners still get.
+        """
         self.pace.returned(return_ns, greenlet := getcurrent())
         recording, keep = self.recording, LATEST_REPLY.keep  # calling a slot like a method is slower
-        keep((greenlet, recording.request_type, name, call_ns, reply, sent))
+        keep((greenlet, recording.request_type, name, call_ns, instead or reply, sent))
         recording.succeeded(name, intended_ns, call_ns, return_ns, length, reply)
         self._caller.last_failure = allowed
 

@@ -1,7 +1,7 @@
 """When the calls of a channel are due, and how they are recorded."""
 
 from time import monotonic_ns
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 import gevent
 from gevent import getcurrent
@@ -16,12 +16,16 @@ from swarmproof.load.scheduling.timing.pace import REFUSED_PAUSE_S, Pace, end_wa
 from swarmproof.load.tracking.lineage import lineage
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.load.tracking.stream_life import StreamLife, never_began
+from swarmproof.records.examples.payloads import MAX_MESSAGE_BYTES, size_note
 from swarmproof.records.measurements.violations import SHAPE
 from swarmproof.users.grpc.failures import BadStatus, Cancelled, GivenUp, Malformed
 from swarmproof.users.grpc.rpc import Rpc
+from swarmproof.users.grpc.sent_fields import GrpcRequest
 
 if TYPE_CHECKING:
     from swarmproof.users.grpc.background import BackgroundRpc
+
+_NOT_SEARCHED: Final = "(not kept: it may quote a credential of a request that was streamed or too large to search)"
 
 
 class Accounts:
@@ -129,17 +133,16 @@ class LoadAccounts(Accounts):
     def _record(self, ending: RequestLife, rpc: Rpc) -> None:
         name, failure, due_ns, call_ns = rpc.method.path, rpc.failure, rpc.intended_ns, rpc.call_ns
         if failure is None or rpc.is_expected:
-            ending.succeeded(
-                name, due_ns, call_ns, rpc.return_ns, rpc.received_bytes, rpc.response, rpc.request, failure
-            )
+            length, sent, reply = rpc.received_bytes, rpc.request.kept(), rpc.response
+            ending.succeeded(name, due_ns, call_ns, rpc.return_ns, length, reply, sent, failure, _instead_of_reply(rpc))
         elif isinstance(failure, GivenUp):
             end_wait()
-            ending.failed(name, due_ns, call_ns, rpc.return_ns, ScriptTimeout(), sent=rpc.request)
+            ending.failed(name, due_ns, call_ns, rpc.return_ns, ScriptTimeout(), sent=rpc.request.kept())
         elif isinstance(failure, Cancelled):
             ending.cancelled(name, rpc.unanswered_since_ns(), call_ns)
         else:
             self._note_violation(rpc)
-            ending.failed(name, due_ns, call_ns, rpc.return_ns, failure, sent=rpc.request)
+            ending.failed(name, due_ns, call_ns, rpc.return_ns, failure, sent=_sent_by_failed(rpc))
 
     def _note_violation(self, rpc: Rpc) -> None:
         if isinstance(rpc.failure, Malformed):
@@ -159,7 +162,7 @@ class LoadAccounts(Accounts):
 
     @staticmethod
     def _record_head(ending: RequestLife, rpc: BackgroundRpc, call_ns: int) -> None:
-        ending.succeeded(rpc.method.path, rpc.intended_ns, call_ns, rpc.head_ns, 0, None, rpc.request, None)
+        ending.succeeded(rpc.method.path, rpc.intended_ns, call_ns, rpc.head_ns, 0, None, rpc.request.kept(), None)
 
     def _record_stream(self, ending: RequestLife, rpc: BackgroundRpc) -> None:
         life, failure, recording = rpc.life, rpc.failure, self._recording
@@ -179,6 +182,7 @@ class LoadAccounts(Accounts):
                 self._record_head(ending, rpc, rpc.call_ns)
         elif has_failed and failure is not None:
             self._note_violation(rpc)
+            failure.sent = _sent_by_failed(rpc)
             recording.turn_into_failure(rpc.method.path, rpc.head_ns, failure)
         if has_failed:
             (life.fail if isinstance(failure, BadStatus) else life.cut)(rpc.return_ns)
@@ -187,3 +191,14 @@ class LoadAccounts(Accounts):
             life.end_events()
         else:
             life.leave()
+
+
+def _instead_of_reply(rpc: Rpc) -> str:
+    """Return what an example shows if the response must not be kept, or ""."""
+    if rpc.received_bytes > MAX_MESSAGE_BYTES:
+        return size_note(rpc.received_bytes)
+    return "" if rpc.request.is_searchable or rpc.response is None else _NOT_SEARCHED
+
+
+def _sent_by_failed(rpc: Rpc) -> GrpcRequest:
+    return rpc.request.kept(may_be_quoted=isinstance(rpc.failure, BadStatus))

@@ -91,7 +91,8 @@ class BackgroundRpc(Rpc):
             self._driver = gevent.getcurrent()
             self._accounts.perform(self)
         finally:
-            self._driver, self.body, self.is_done = None, b"", True
+            self._driver, self.is_done = None, True
+            self.release_request()
             if self._sender is not None:
                 self._sender.kill(block=False)
             self.changed.set()

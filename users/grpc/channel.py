@@ -24,7 +24,7 @@ from swarmproof.users.grpc.background import BackgroundRpc
 from swarmproof.users.grpc.calls import Call, RpcError, RunningCall, StreamingCall, error_of
 from swarmproof.users.grpc.failures import Cancelled
 from swarmproof.users.grpc.rpc import Method, Observer, Rpc
-from swarmproof.users.grpc.sent_fields import decode_metadata, decoder_of
+from swarmproof.users.grpc.sent_fields import GrpcRequest, decode_metadata, decoder_of
 from swarmproof.users.grpc.server import Server
 
 _ENCODINGS: Final = {
@@ -178,7 +178,7 @@ class _MultiCallable:
         timeout_ns = None if timeout is None or timeout > _MAX_TIMEOUT_S else int(timeout * 1e9)
         message = None if method.streams_requests else self._serialized(request)
         rpc = kind(channel._server, method, block, b"" if message is None else frame_message(message, encoding))
-        rpc.request = None if method.streams_requests else request
+        rpc.request = GrpcRequest(None if message is None else request, message, block)
         rpc.intended_ns = channel._accounts.due_ns()
         if timeout_ns is not None:
             rpc.expires_ns = max(1, monotonic_ns() + timeout_ns)
@@ -232,6 +232,7 @@ class UnaryUnary(_MultiCallable, grpc.UnaryUnaryMultiCallable):  # type: ignore[
     def _perform(self, rpc: Rpc) -> Any:
         accounts = self._channel._accounts
         accounts.perform(rpc)
+        rpc.release_request()
         accounts.after_wait(rpc, rpc.return_ns)
         if rpc.failure is not None:
             raise error_of(rpc)

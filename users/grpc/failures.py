@@ -15,12 +15,10 @@ from swarmproof.core.network.grpc_codes import Code
 from swarmproof.core.redaction.names import HIDDEN, may_be_secret
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.grpc import CODE_OF_RESET, TOO_LARGE
-from swarmproof.protocols.http2.compression import Decoder
 from swarmproof.records.measurements.violations import SHAPE
+from swarmproof.users.grpc.sent_fields import headers_in
 
 _MIN_SECRET_BYTES: Final = 6
-#: A longer block might exceed the decoder's limit.
-_MAX_SEARCHED_BYTES: Final = 16_384
 
 
 class CallFailure(RequestFailure):
@@ -38,9 +36,9 @@ class BadStatus(CallFailure, ServerRefused):
     def __init__(self, code: Code, details: str, block: bytes = b"") -> None:
         """`block` has the request's metadata, whose secrets the server may quote."""
         shown = details
-        for name, value in Decoder().decode(block) if details and len(block) < _MAX_SEARCHED_BYTES else ():
-            if may_be_secret(name.decode()) and len(value) >= _MIN_SECRET_BYTES:
-                shown = shown.replace(value.decode("latin-1"), HIDDEN)
+        for name, value in headers_in(block) if details else ():
+            if may_be_secret(name) and len(value) >= _MIN_SECRET_BYTES:
+                shown = shown.replace(value, HIDDEN)
         words = servers_words(shown[:1_000], "")
         super().__init__(code, details, f"status {code.name}: {words}" if words else f"status {code.name}")
         self.received, self._block = details, block
@@ -48,8 +46,7 @@ class BadStatus(CallFailure, ServerRefused):
 
     @property
     def sent_headers(self) -> list[tuple[str, str]]:
-        fields = Decoder().decode(self._block) if len(self._block) < _MAX_SEARCHED_BYTES else ()
-        return [(name.decode("latin-1"), value.decode("latin-1")) for name, value in fields]
+        return headers_in(self._block)
 
 
 class DeadlineExceeded(ReplyTimeout):

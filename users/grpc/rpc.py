@@ -29,6 +29,7 @@ from swarmproof.users.grpc.failures import (
     Malformed,
     failure_for,
 )
+from swarmproof.users.grpc.sent_fields import GrpcRequest
 
 if TYPE_CHECKING:
     from swarmproof.users.grpc.server import Server
@@ -38,6 +39,7 @@ _OK: Final = ([(b"grpc-status", b"0")], [(b"grpc-status", b"0"), (b"grpc-message
 _NO_STATUS: Final = "the response ended without a grpc-status"
 #: A server rounds the deadline and has a coarse clock, so it may report it this much too early.
 _DEADLINE_SLACK_NS: Final = 20_000_000
+_NO_REQUEST: Final = GrpcRequest(None, None, b"")
 
 
 class Method(NamedTuple):
@@ -94,8 +96,8 @@ class Rpc(Http2Exchange):
         self.method = method
         self.block = block
         self.body: Any = body
-        #: The script's message, for the example of a failure; None if it sends a stream.
-        self.request: Any = None
+        #: For examples, until the call is recorded.
+        self.request = _NO_REQUEST
         #: The script's deadline, which the server is told; 0 without one.
         self.expires_ns = 0
         self.waits_for_ready = False
@@ -121,6 +123,10 @@ class Rpc(Http2Exchange):
     def unanswered_since_ns(self) -> int:
         """Return since when a cancelled call had been waiting for the server."""
         return self.intended_ns
+
+    def release_request(self) -> None:
+        """The call is recorded, and the script may keep its result for long."""
+        self.request, self.body = _NO_REQUEST, b""
 
     # -- in the calling greenlet ------------------------------------------------------------------------------------
 

@@ -33,6 +33,13 @@ class StoreAnswer(NamedTuple):
     done: bool = True
 
 
+class _Arguments(NamedTuple):
+    """What an example knows of a request. The search for credentials takes the key for the name of the value."""
+
+    key: str | None
+    value: Any
+
+
 class Where(TypedDict, total=False):
     """Where something is read, if not at the leader.
 
@@ -78,7 +85,7 @@ class AskingClient(KvClient):
         life = RequestLife(self, self.pace, self._recording_of(model))
         if (intended_ns := life.begin(what)) == REFUSED:
             return None
-        log, sent = recorder.events, (key, value)
+        log, sent = recorder.events, _Arguments(key, value)
         identity = self._call.return_ns = 0
         attempts = Attempts(node is not None or where.get("anywhere", False))
         attempts.read_as = (life.recording, what) if reads else None

@@ -7,7 +7,7 @@ import base64
 import contextlib
 import json
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import fields, is_dataclass
 from functools import cached_property
 from itertools import islice
@@ -19,6 +19,7 @@ from swarmproof.core.redaction.known import find_all, forms_of
 from swarmproof.core.redaction.names import is_distinctive, is_secret, looks_random, may_be_secret
 from swarmproof.core.redaction.patterns import Span, find_secrets
 from swarmproof.core.redaction.pieces import Pieces
+from swarmproof.core.script_objects import fields_of
 
 #: These bound the work for a bulk upload. Of a longer text, both ends are searched.
 _MAX_BODY_CHARS: Final = 32 * 1024
@@ -119,8 +120,6 @@ def _in_data(data: Any) -> Iterator[str]:
                 inner = ((name if is_login else str(key), item) for key, item in value.items())
         elif is_dataclass(value):
             inner = ((field.name, getattr(value, field.name, None)) for field in fields(value))
-        elif isinstance(value, list | tuple):
-            inner = ((name, item) for item in value)
         elif isinstance(value, int) and value.bit_length() > _MAX_VALUE_CHARS:  # `str` refuses very long numbers
             continue
         elif isinstance(value, str | bytes | bytearray | int):
@@ -131,8 +130,21 @@ def _in_data(data: Any) -> Iterator[str]:
                 room_chars -= len(text)
                 yield from _by_position(text)
                 inner = [("", _parsed(text))]
+        elif isinstance(value, Sequence | Set) and not hasattr(type(value), "_fields"):
+            with contextlib.suppress(Exception):
+                inner = () if isinstance(value, memoryview) else ((name, item) for item in value)
+        elif value is not None:
+            inner = _named_fields(name, value)
         with contextlib.suppress(Exception):  # `inner` only reads the script's objects
             members += islice(inner, _MAX_MEMBERS - len(members))  # it is the queue
+
+
+def _named_fields(name: str, record: Any) -> Iterator[tuple[str, Any]]:
+    """In a request to a store, the key is no credential. It is the name of the values."""
+    found, is_login = fields_of(record), is_secret(name, "any value")
+    key = found.get("key") if isinstance(record, tuple) else None
+    renamed = {"key": "", "value": key, "expect": key} if isinstance(key, str) else {}
+    return ((name if is_login else renamed.get(field, field), item) for field, item in found.items())
 
 
 def _ends_of(body: str | bytes | bytearray) -> str:

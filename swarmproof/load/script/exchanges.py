@@ -36,6 +36,7 @@ from swarmproof.records.examples.exchange import (
     safe_line,
     safe_text,
 )
+from swarmproof.records.examples.payloads import SentRequest, start_of
 
 #: The length of each body with `is_detailed`.
 DETAILED_CHARS: Final = 20_000
@@ -72,12 +73,14 @@ class RawExchange:
     ) -> None:
         self._method, self._name, self._failure = str(request_type), str(name), exception
         self._request_id, self._target = None, self._name
+        self._kept = sent if isinstance(sent, SentRequest) else None
         if isinstance(exception, DescribedFailure):
+            self._kept = exception.sent if isinstance(exception.sent, SentRequest) else self._kept
             response = exception.received if response is None else response
             sent = exception.sent if sent is None else sent
             self._request_id = exception.request_id
             self._target = exception.sent_head.split(" ")[1] if exception.sent_head else self._target
-        self._response, self._sent = response, sent
+        self._response, self._sent = response, sent.payload() if isinstance(sent, SentRequest) else sent
         # The class is asked, because a proxy object has every attribute, and calling one may send a request.
         self._is_ours = hasattr(type(response), "received_body")
         self._is_http = self._is_ours or _is_stock_response(response)
@@ -172,6 +175,8 @@ class RawExchange:
         return self._is_http and self.reply(DETAILED_CHARS) != self.reply(_PAGE_CHARS)
 
     def _metadata(self) -> list[tuple[str, str]]:
+        if self._kept is not None:
+            return self._kept.headers()
         failure = self._failure
         return failure.sent_headers or _fields(failure.sent_head) if isinstance(failure, DescribedFailure) else []
 
@@ -181,7 +186,8 @@ class RawExchange:
         if not self._is_http:
             metadata = self._metadata()
             is_known = self._sent is not None or self._target or metadata
-            return f"{self._target!r} {metadata} {text_of(self._sent)}"[:_PAGE_CHARS] if is_known else ""
+            payload = text_of(start_of(self._sent, _PAGE_CHARS))
+            return f"{self._target!r} {metadata} {payload}"[:_PAGE_CHARS] if is_known else ""
         if self._is_ours and (sent := getattr(response, "sent_data", b"")) and not response.history:
             return str(sent[:_PAGE_CHARS], "utf-8", "replace")
         return "".join(
@@ -388,6 +394,9 @@ def _payload_text(payload: Any, chars: int) -> str | bytes:
     if isinstance(payload, bytearray | memoryview):
         with suppress(ValueError, TypeError):  # a view that was released, or has no dimension
             return bytes(payload[: 4 * chars])
+    payload = start_of(payload, chars)
+    if isinstance(payload, str):  # it says how large a message was
+        return payload
     if isinstance(payload, dict | list | tuple):
         return _json_start(payload, chars) or text_of(payload)
     return text_of(payload)
