@@ -14,7 +14,7 @@ def load_option(name: str, minimum: int | None = None) -> Any:
     """Return typer's declaration of a row of the load's options."""
     option = OPTIONS[name]
     assert option.run, f"{option.flag} is only passed on to Locust"
-    return typer.Option(option.flag, min=minimum, metavar=option.run.metavar, help=option.run.help)
+    return typer.Option(option.flag, ge=minimum, metavar=option.run.metavar, description=option.run.help)
 
 
 def _workers(text: str | None) -> int | str | None:

@@ -438,7 +438,8 @@ class LoadTest:
         """Return whether the first line of progress has come. If so, begin to watch the load."""
         lines = self._first_lines = self._read_progress()
         if lines:
-            self._begin(int(lines[0].get("start_ns", lines[0]["at_ns"])))
+            first = lines[0]
+            self._begin(int(first["start_ns" if "start_ns" in first else "at_ns"]))
         else:
             self._take_progress(())
         return bool(lines)
