@@ -9,6 +9,7 @@ import json
 import socket
 import subprocess
 import sys
+import time
 from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
@@ -165,10 +166,11 @@ class Watched:
         self.outcomes: Counter[int] = Counter()
         self._all_outcomes, self._sent_before = 0, control_counts.sent
         user.environment.events.request.add_listener(self._hear)
-        record = type(recorder.latency).record
+        record, began_ns = type(recorder.latency).record, time.monotonic_ns()
 
         def counting(latency: Any, operation: str, *fields: Any, **named: Any) -> None:
-            self._count(operation, outcome=fields[3])
+            if fields[0] >= began_ns:  # an earlier test may have left a batch of successes
+                self._count(operation, outcome=fields[3])
             record(latency, operation, *fields, **named)
 
         monkeypatch.setattr(type(recorder.latency), "record", counting)

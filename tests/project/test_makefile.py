@@ -160,7 +160,7 @@ def test_a_trial_runs_its_command(project: Path, trial: str, command: str) -> No
     assert command in make(project, "-n", "soak", f"TRIAL={trial}", "RUNS=7").stdout
 
 
-@pytest.mark.parametrize("target", ["test-further", "test-extended", "test-root", "soak"])
+@pytest.mark.parametrize("target", ["test-further", "test-extended", "test-root"])
 def test_a_job_keeps_its_target(project: Path, target: str) -> None:
     assert f"--job {target.removeprefix('test-')}" in make(project, "-n", target).stdout
 

@@ -293,12 +293,12 @@ def with_wrapper(owner, name, *, is_late, disguise=lambda function: function):
 
 def with_version(library, version):
     """Return how many requests took the fast path, and the subjects of the reports."""
-    reports, session, before = [], new_session(PLAIN), coverage["Exchange"]
+    reports, session, before = [], new_session(PLAIN), coverage["SocketExchange"]
     with mock.patch.object(library, "__version__", version):
         turn_on(reports.append)
     for _ in range(3):
         session.get("/")
-    return [coverage["Exchange"] - before, *(report.subject for report in reports)]
+    return [coverage["SocketExchange"] - before, *(report.subject for report in reports)]
 
 
 def spy(module, name, note):
@@ -319,7 +319,7 @@ def main(first_seed, count):
     subscribe(lambda attempt: seen.append(("ended", attempt.request_type)))
     in_flight.track_stock_clients(Environment())
     locust.events.request.add_listener(on_request)
-    for name in ("Exchange", "finish_in_libraries"):
+    for name in ("SocketExchange", "finish_in_libraries"):
         spy(fast_session, name, lambda name: coverage.update([name]))
     for name in ("_cancel", "record_request", "observe_unfinished_body", "observe_resend"):
         spy(in_flight, name, seen.append)

@@ -26,7 +26,7 @@ def test_the_server_the_script_and_the_recorders_see_no_difference(found):
 
 def test_the_comparison_reaches_both_endings_and_each_kind_of_failure(found):
     coverage = found["coverage"]
-    assert coverage["Exchange"] - 40 > coverage["finish_in_libraries"] > 40
+    assert coverage["SocketExchange"] - 40 > coverage["finish_in_libraries"] > 40
     assert coverage.keys() >= {
         *("HTTPError", "ReadTimeout", "ReadTimeoutError", "ConnectionResetError", "SSLError"),
         *("ChunkedEncodingError", "InvalidHeader", "GreenletExit", "Timeout", "ConnectionRefusedError"),
