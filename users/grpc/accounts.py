@@ -66,7 +66,7 @@ class LoadAccounts(Accounts):
         #: The clients of lanes whose greenlets are not known yet.
         self.new_lanes = [client]
         #: What records each lane's calls. They may end in the background, so only `after_wait` moves the lane's clock.
-        self._endings: dict[BaseClient, RequestLife] = {}
+        self._endings: dict[BaseClient | None, RequestLife] = {}
 
     def _lane_of(self, greenlet: Any) -> BaseClient | None:
         if self.new_lanes:
@@ -116,7 +116,7 @@ class LoadAccounts(Accounts):
                 gevent.sleep(REFUSED_PAUSE_S)
 
     def perform(self, rpc: Rpc) -> None:
-        ending = self._ending()
+        ending = self._endings.get(self._lanes.get(getcurrent())) or self._ending()
         if not ending.admit(rpc.method.path):
             rpc.abort(ConnectFailed(BREAKER_OPEN))
             if rpc.observer is not None:
@@ -133,8 +133,10 @@ class LoadAccounts(Accounts):
     def _record(self, ending: RequestLife, rpc: Rpc) -> None:
         name, failure, due_ns, call_ns = rpc.method.path, rpc.failure, rpc.intended_ns, rpc.call_ns
         if failure is None or rpc.is_expected:
-            length, sent, reply = rpc.received_bytes, rpc.request.kept(), rpc.response
-            ending.succeeded(name, due_ns, call_ns, rpc.return_ns, length, reply, sent, failure, _instead_of_reply(rpc))
+            length, sent, instead = rpc.received_bytes, rpc.request, ""
+            if length > MAX_MESSAGE_BYTES or not sent.is_searchable:
+                sent, instead = sent.kept(), _instead_of_reply(rpc)
+            ending.succeeded(name, due_ns, call_ns, rpc.return_ns, length, rpc.response, sent, failure, instead)
         elif isinstance(failure, GivenUp):
             end_wait()
             ending.failed(name, due_ns, call_ns, rpc.return_ns, ScriptTimeout(), sent=rpc.request.kept())

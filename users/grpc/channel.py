@@ -232,9 +232,9 @@ class UnaryUnary(_MultiCallable, grpc.UnaryUnaryMultiCallable):  # type: ignore[
     def _perform(self, rpc: Rpc) -> Any:
         accounts = self._channel._accounts
         accounts.perform(rpc)
-        rpc.release_request()
         accounts.after_wait(rpc, rpc.return_ns)
         if rpc.failure is not None:
+            rpc.release_request()
             raise error_of(rpc)
         return rpc.response
 
@@ -243,7 +243,9 @@ class UnaryUnary(_MultiCallable, grpc.UnaryUnaryMultiCallable):  # type: ignore[
 
     def with_call(self, request: Any, *arguments: Any, **options: Any) -> tuple[Any, Call]:
         rpc = self._prepare(Rpc, request, *arguments, **options)
-        return self._perform(rpc), Call(rpc)
+        response = self._perform(rpc)
+        rpc.release_request()
+        return response, Call(rpc)
 
     future = _MultiCallable._start
 

@@ -21,11 +21,13 @@ _SHORT_CHARS, _SHORT_LEVELS, _SHORT_FIELDS, _SHORT_ITEMS = 4096, 5, 64, 4
 class GrpcRequest(SentRequest):
     """A call's message and metadata, in which an example finds the credentials that the response may quote."""
 
-    __slots__ = ("_block", "_message", "_request")
+    __slots__ = ("_block", "_message", "_request", "is_searchable")
 
     def __init__(self, request: Any, message: bytes | None, block: bytes) -> None:
         """`message` is the serialized `request`, which the script may change later. A stream has neither."""
         self._request, self._message, self._block = request, message, block
+        #: Whether all of it can be kept and searched for credentials.
+        self.is_searchable = message is not None and len(message) <= MAX_MESSAGE_BYTES and len(block) < _MAX_BLOCK_BYTES
 
     def payload(self) -> Any:
         if self._message is not None and is_protobuf(self._request):
@@ -35,12 +37,6 @@ class GrpcRequest(SentRequest):
 
     def headers(self) -> list[tuple[str, str]]:
         return headers_in(self._block)
-
-    @property
-    def is_searchable(self) -> bool:
-        """Whether all of it can be kept and searched for credentials."""
-        message = self._message
-        return message is not None and len(message) <= MAX_MESSAGE_BYTES and len(self._block) < _MAX_BLOCK_BYTES
 
     def kept(self, *, may_be_quoted: bool = False) -> GrpcRequest:
         """Return it without a large message. Its short fields stay if the text of a failure may quote them."""

@@ -1,6 +1,5 @@
 """Bounds the work of showing a request or a reply, which is done in the event loop."""
 
-from abc import ABC, abstractmethod
 from dataclasses import fields, is_dataclass
 from itertools import takewhile
 from typing import Any, Final
@@ -13,18 +12,21 @@ MAX_MESSAGE_BYTES: Final = 32 * 1024
 _MEMBER_CHARS: Final = 2
 
 
-class SentRequest(ABC):
-    """A request that is decoded only if an example needs it. Nothing in it is redacted."""
+class SentRequest:
+    """A request that is decoded only if an example needs it. Nothing in it is redacted.
+
+    It is no `ABC`, because every call makes one, and instances of those are slower to make.
+    """
 
     __slots__ = ()
 
-    @abstractmethod
     def payload(self) -> Any:
         """Return the message, or what was kept of it."""
+        raise NotImplementedError
 
-    @abstractmethod
     def headers(self) -> list[tuple[str, str]]:
         """Return the metadata."""
+        raise NotImplementedError
 
 
 def size_note(size_bytes: int) -> str:
