@@ -101,7 +101,7 @@ class LoadTest:
         self._pods = pods
         self._request = request
         self._plan = request.plan
-        self._testbed = testbed
+        self.testbed = testbed
         self._schedule = schedule
         self._printer = printer
         self._create_run_json(testbed.run)
@@ -119,7 +119,7 @@ class LoadTest:
 
     def _create_run_json(self, run: RunDirectory) -> None:
         request = self._request
-        facts = facts_at_start(request.name, self._plan, request.text, self._schedule, self._testbed.targets)
+        facts = facts_at_start(request.name, self._plan, request.text, self._schedule, self.testbed.targets)
         origin = Origin.from_json(origin_of(request.file, request.beside, request.launch))
         info = RunInfo.from_json(facts) | RunInfo(origin=origin, invocation=invocation_of(request))
         if request.election_within_s is not None:
@@ -135,8 +135,8 @@ class LoadTest:
         """Set up the state of one test."""
         self._run = run
         self._reader = ProgressReader(run)
-        self._leadership = LeadershipLog(run, self._testbed.clusters)
-        self._read_phase = ReadPhase(run, self._testbed, self._fleet, self._request.launch.stop_timeout_s)
+        self._leadership = LeadershipLog(run, self.testbed.clusters)
+        self._read_phase = ReadPhase(run, self.testbed, self._fleet, self._request.launch.stop_timeout_s)
         self._phases: PhaseWatch | None = None  # from the start of the load
         self._first_lines: Sequence[ProgressLine] = ()  # read by `await_load`, and left to `follow_load`
         self._problems: list[str] = []
@@ -162,7 +162,7 @@ class LoadTest:
                 yield
         except KeyboardInterrupt as interrupt:
             is_early = self._request.launch.is_main_job or fleet.setups().is_running
-            if is_early and not ProgressReader(self._testbed.run).read_new():
+            if is_early and not ProgressReader(self.testbed.run).read_new():
                 self._printer.say("stopped before any load: there is nothing to check")
                 self._read_phase.abandon()
                 self._read_phase.release_locust()
@@ -170,7 +170,7 @@ class LoadTest:
                 raise
             is_over = self._read_phase.is_ready or (self._phases and self._phases.has_ended_load)
             self._interrupted |= not is_over
-            if fleet.web_address and (self._testbed.stage == "judged" or not self._testbed.progress):
+            if fleet.web_address and (self.testbed.stage == "judged" or not self.testbed.progress):
                 self._announce(interrupt, "no test is running, so the web UI stops", has_verdict=False)
             elif is_over:
                 self._announce(interrupt, "finishing the final reads")
@@ -178,7 +178,7 @@ class LoadTest:
                 is_endless = self._phases and not self._phases.ends_by_itself
                 self._announce(interrupt, "ending the load" if is_endless else "ending the load early")
             if self._request.launch.is_main_job:
-                finish_failover(self._testbed, self._run)
+                finish_failover(self.testbed, self._run)
             self._read_phase.end_load()
         except HarnessFailed as error:
             self._problems.append(str(error))
@@ -198,7 +198,7 @@ class LoadTest:
         if fleet.web_address:
             self._printer.say(f"web UI at {fleet.web_address}; start the load there, and press Ctrl-C here to exit")
         printer = Printer(quiet=True) if self._request.only_summary else self._printer
-        clusters, active = self._testbed.clusters, self._testbed.engine.active
+        clusters, active = self.testbed.clusters, self.testbed.engine.active
         upcoming = [(fault.due_s, fault.spec.what) for fault in self._schedule]
         length_s = min(filter(None, (self._plan.load.run_time, self._request.resolved.stages_s)), default=None)
         live = LiveProgress(printer, clusters, length_s, active=active, upcoming=upcoming)
@@ -210,7 +210,7 @@ class LoadTest:
         if self._phases:  # there is only one
             return False
         while self._locust_is_running():
-            if self._look_for_load():
+            if self.look_for_load():
                 return True
             self._check_targets()
             if self._read_phase.is_ready:
@@ -227,7 +227,7 @@ class LoadTest:
 
     def start_faults(self) -> None:
         """Give the schedule to the fault engine, whose threads inject each fault when it is due."""
-        engine, phases = self._testbed.engine, self._phases
+        engine, phases = self.testbed.engine, self._phases
         assert phases is not None
         engine.hold = lambda: self._read_phase.why_faults_wait() or phases.why_faults_wait()
         engine.begin(self._schedule, self._start_ns)
@@ -235,8 +235,8 @@ class LoadTest:
     def follow_load(self) -> None:
         """Show the progress until the load has ended. Locust then waits for the final reads."""
         watch = self._read_phase.watch()
-        for lines in self._polls():
-            self._take_progress(lines)
+        for lines in self.polls():
+            self.take_progress(lines)
             self._check_targets()
             if self._read_phase.is_ready:
                 return
@@ -296,13 +296,13 @@ class LoadTest:
             self._add_problem(problem)
         if self._pods:
             self._pods.close()
-        self._testbed.stop_targets()
-        for problem in filter(None, (target.not_restored() for target in self._testbed.targets)):
+        self.testbed.stop_targets()
+        for problem in filter(None, (target.not_restored() for target in self.testbed.targets)):
             self._add_problem(problem)
 
     def tell_settings(self) -> None:
         """Print the settings from Locust's configuration files and variables that apply, and those that do not."""
-        print_preflight(self._run, self._printer, self._testbed.clusters)
+        print_preflight(self._run, self._printer, self.testbed.clusters)
         for warning in self._fleet.option_warnings():
             self._printer.warn(warning)
         if applied := LocustSettings.from_json(self._fleet.settings()).applied:
@@ -340,7 +340,7 @@ class LoadTest:
     def read_back(self, *, keeps_locust: bool = False) -> None:
         """Heal the faults and run the final reads. With `keeps_locust`, the web UI stays for another test."""
         self._reads: dict[str, Any] = {}
-        testbed = self._testbed
+        testbed = self.testbed
         testbed.phase = CurrentPhase()
         testbed.service_watch.end_load()
         with self._writing("the final reads"):
@@ -351,25 +351,25 @@ class LoadTest:
         within_s = 0.0 if self._interrupted or self._problems else testbed.deadline().within_s
         testbed.service_watch.check_all(self._read_phase.nodes_not_back, testbed.last_healed_ns, within_s)
         self._note_absences()
-        self._lost_disks = lost_disks([member for target in self._testbed.targets for member in target.members])
+        self._lost_disks = lost_disks([member for target in self.testbed.targets for member in target.members])
         print_cleanup(self._run, self._printer)
 
     def note_end(self) -> None:
         """Add to run.json how the test ended: its time, final reads, unexpected exits and harness errors."""
         lost = [Observation(FAILED_HARNESS, "disk", sentence) for sentence in self._lost_disks]
-        for observation in (*self._testbed.service_watch.observations(), *lost):
+        for observation in (*self.testbed.service_watch.observations(), *lost):
             append_observation(self._run, observation)
-        deaths = [sentence for _, sentence in self._testbed.deaths]
-        deaths += self._testbed.service_watch.restarts_by_platform()
+        deaths = [sentence for _, sentence in self.testbed.deaths]
+        deaths += self.testbed.service_watch.restarts_by_platform()
         ending = RunInfo(
             end_ns=time.monotonic_ns(),
             end_time=time.time(),
             interrupted=self._interrupted,
-            targets=targets_at_end(self._targets_at_start, self._testbed.targets),
-            limits=[*limits(self._schedule, self._testbed.targets), *self._testbed.service_watch.not_checked()],
+            targets=targets_at_end(self._targets_at_start, self.testbed.targets),
+            limits=[*limits(self._schedule, self.testbed.targets), *self.testbed.service_watch.not_checked()],
             final_reads={name: FinalRead.from_json(one) for name, one in self._reads.items()},
             unexpected_deaths=[*deaths, *(one for one in self._lost_disks if one not in deaths)],
-            actions=[Action(at_ns=at_ns, what=sentence) for at_ns, sentence in self._testbed.actions],
+            actions=[Action(at_ns=at_ns, what=sentence) for at_ns, sentence in self.testbed.actions],
             harness_problems=self._problems,
             locust_settings=LocustSettings.from_json(self._fleet.settings()),
         )
@@ -425,7 +425,7 @@ class LoadTest:
             self._tell_ignored_settings()
         if self._traffic:
             self._traffic.note_setups(self._fleet.setups().start_ns)
-        if is_running and self._testbed.ended.is_set():
+        if is_running and self.testbed.ended.is_set():
             raise Interrupted("swarmproof down")
         return is_running
 
@@ -434,47 +434,47 @@ class LoadTest:
         self._note_absences()
         return self._reader.read_new()
 
-    def _look_for_load(self) -> bool:
+    def look_for_load(self) -> bool:
         """Return whether the first line of progress has come. If so, begin to watch the load."""
         lines = self._first_lines = self._read_progress()
         if lines:
             first = lines[0]
             self._begin(int(first["start_ns" if "start_ns" in first else "at_ns"]))
         else:
-            self._take_progress(())
+            self.take_progress(())
         return bool(lines)
 
-    def _polls(self) -> Iterator[Sequence[ProgressLine]]:
+    def polls(self) -> Iterator[Sequence[ProgressLine]]:
         """Yield the new lines of progress after each polling interval, from the first ones until Locust exits."""
         yield self._first_lines
         while self._locust_is_running():
             yield self._read_progress()
 
-    def _take_progress(self, lines: Sequence[ProgressLine]) -> None:
+    def take_progress(self, lines: Sequence[ProgressLine]) -> None:
         live = self._live
         if lines:
-            self._testbed.progress, self._progress_at = lines[-1], time.monotonic()
+            self.testbed.progress, self._progress_at = lines[-1], time.monotonic()
         if self._phases:  # the schedule has begun
             self._read_phase.heal_after_load()
         if self._phases and not self._read_phase.has_load_ended:
             self._phases.look(has_progress=bool(lines))
-            live.phase = self._testbed.phase
+            live.phase = self.testbed.phase
         for line in lines[-1:]:
             live.show(line)
         self._read_phase.poll()
         live.refresh()
 
     def _note_absences(self) -> None:
-        if self._testbed.service_watch.update_absences():
-            self.note(RunInfo(absences=self._testbed.service_watch.absences).to_json())
+        if self.testbed.service_watch.update_absences():
+            self.note(RunInfo(absences=self.testbed.service_watch.absences).to_json())
 
     def _begin(self, start_ns: int) -> None:
         self._start_ns = start_ns
         self.tell_settings()
-        self._testbed.service_watch.start(start_ns, self._testbed.follows_fault)
+        self.testbed.service_watch.start(start_ns, self.testbed.follows_fault)
         if self._traffic:
             self._traffic.note_load(self._run, start_ns)
-        phases = self._phases = PhaseWatch(self._run, self._testbed, self._request.resolved, start_ns)
+        phases = self._phases = PhaseWatch(self._run, self.testbed, self._request.resolved, start_ns)
         if warning := self._request.resolved.why_users_are_ignored(phases.profile):
             self._printer.warn(warning)
         if phases.profile.has_load_or_iterations:
@@ -489,10 +489,10 @@ class LoadTest:
 
     def _check_targets(self) -> None:
         """Raise HarnessFailed if the network, or a server without replicas, is gone. A cluster may lose a node."""
-        if self._testbed.private and (problem := self._testbed.private.problem()):
+        if self.testbed.private and (problem := self.testbed.private.problem()):
             raise HarnessFailed(problem)
-        clusters = [target for target in self._testbed.targets if len(target.members) > 1]
+        clusters = [target for target in self.testbed.targets if len(target.members) > 1]
         redundant = {member.process for target in clusters for member in target.members}
-        for child, sentence in self._testbed.deaths:
-            if child not in redundant and self._testbed.service_watch.ends_the_run(child):
+        for child, sentence in self.testbed.deaths:
+            if child not in redundant and self.testbed.service_watch.ends_the_run(child):
                 raise HarnessFailed(sentence)

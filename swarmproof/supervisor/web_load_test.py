@@ -39,8 +39,8 @@ class WebLoadTest(LoadTest):
         self._reported: RunDirectory | None = None
         self._judged = threading.Event()  # while it is set, only `next_run` changes the test's state
         self._has_open_test = True  # whether a test lacked its verdict when the load ended
-        self._testbed.next_run = self.next_run
-        self._testbed.planned_faults = self.planned_faults
+        self.testbed.next_run = self.next_run
+        self.testbed.planned_faults = self.planned_faults
 
     def planned_faults(self, run_time_s: float | None) -> list[str]:
         """Describe the faults that a test with this run time would get."""
@@ -54,9 +54,9 @@ class WebLoadTest(LoadTest):
         with self._lock:
             run = RunDirectory.create(self._request.root, self._request.name)
             self._create_run_json(run)
-            self._testbed.begin_records(run)
+            self.testbed.begin_records(run)
             self._open(run)
-            self._testbed.stage = "loading"
+            self.testbed.stage = "loading"
             self._judged.clear()
             return run
 
@@ -65,19 +65,19 @@ class WebLoadTest(LoadTest):
         while self._locust_is_running():
             if self._judged.is_set():
                 self.print_f00d_report()
-            elif self._look_for_load():
+            elif self.look_for_load():
                 return True
             else:
                 self._check_targets()
-        if not self._testbed.progress and self._worst.run is None:
+        if not self.testbed.progress and self._worst.run is None:
             self._fail_without_load()
         return False
 
     def follow_load(self) -> None:
         """Show the progress until the test has ended, and then give its verdict at once."""
-        for lines in self._polls():
-            self._take_progress(lines)
-            if self._testbed.progress.get("state") in OVER or time.monotonic() - self._progress_at > SILENT_S:
+        for lines in self.polls():
+            self.take_progress(lines)
+            if self.testbed.progress.get("state") in OVER or time.monotonic() - self._progress_at > SILENT_S:
                 self._judge()
                 return
             self._check_targets()
@@ -111,7 +111,7 @@ class WebLoadTest(LoadTest):
             self._reported = run
 
     def _begin(self, start_ns: int) -> None:
-        self._testbed.stage = "loading"
+        self.testbed.stage = "loading"
         if self._fits_schedule:
             self._fit_schedule(self._run)
         super()._begin(start_ns)
@@ -131,15 +131,15 @@ class WebLoadTest(LoadTest):
     def _fit_schedule(self, run: RunDirectory) -> None:
         """Schedule the faults for the run time that was entered in the start form."""
         self._plan, self._schedule = self._fitted(read_run_info(run).load.run_time_s or None)
-        facts = facts_at_start(self._request.name, self._plan, "", self._schedule, self._testbed.targets)
+        facts = facts_at_start(self._request.name, self._plan, "", self._schedule, self.testbed.targets)
         info = RunInfo.from_json(facts)
         self.note(RunInfo(plan=info.plan, planned_faults=info.planned_faults, schedule=info.schedule).to_json())
 
     def _judge(self) -> None:
         """Heal, run the final reads and check one test. The web UI and the targets keep running."""
         self._printer.say("the test has ended: healing faults, running final reads, checking")
-        self._testbed.stage = "settling"
-        self._testbed.engine.end_load()
+        self.testbed.stage = "settling"
+        self.testbed.engine.end_load()
         info = self._await_written()
         self._interrupted = info.interrupted
         if unreachable := info.load.unreachable:
@@ -147,17 +147,17 @@ class WebLoadTest(LoadTest):
         self.read_back(keeps_locust=True)
         self.ask_prometheus()
         self.note_end()
-        self._testbed.history.flush()
-        self._testbed.sampler.stop()
-        self._testbed.stage = "judging"
+        self.testbed.history.flush()
+        self.testbed.sampler.stop()
+        self.testbed.stage = "judging"
         self._worst.add(self._run, super().conclude())
         self._problems = []
-        self._testbed.is_exporting = True
-        self._testbed.stage = "judged"
+        self.testbed.is_exporting = True
+        self.testbed.stage = "judged"
         try:
             self.export()
         finally:
-            self._testbed.is_exporting = False
+            self.testbed.is_exporting = False
             self._judged.set()
         self._printer.say(f"web UI still at {self._fleet.web_address}; start the next test there, or exit with Ctrl-C")
 

@@ -26,7 +26,7 @@ ALSO_PUBLIC = (
     "users.http.response:Request",
     "users.http.response:Response",
     "users.http.response:StreamedContextManager",
-    "users.store.asking:Answer",
+    "users.store.asking:StoreAnswer",
     "users.websocket.library:RecordedWebSocket",
     "users.websocket.library:WebSocketClient",
     "workloads.ledger.recording.write:Ref",
