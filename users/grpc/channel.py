@@ -238,8 +238,16 @@ class UnaryUnary(_MultiCallable, grpc.UnaryUnaryMultiCallable):  # type: ignore[
             raise error_of(rpc)
         return rpc.response
 
-    def __call__(self, request: Any, *arguments: Any, **options: Any) -> Any:
-        return self._perform(self._prepare(Rpc, request, *arguments, **options))
+    def __call__(  # noqa: PLR0917 - passing on `*arguments` is slower
+        self,
+        request: Any,
+        timeout: float | None = None,
+        metadata: Any = None,
+        credentials: Any = None,
+        wait_for_ready: bool | None = None,
+        compression: Any = None,
+    ) -> Any:
+        return self._perform(self._prepare(Rpc, request, timeout, metadata, credentials, wait_for_ready, compression))
 
     def with_call(self, request: Any, *arguments: Any, **options: Any) -> tuple[Any, Call]:
         rpc = self._prepare(Rpc, request, *arguments, **options)

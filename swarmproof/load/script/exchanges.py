@@ -18,7 +18,7 @@ from swarmproof.core.redaction.logs import MARGIN_BYTES
 from swarmproof.core.redaction.names import is_distinctive, is_secret, looks_random
 from swarmproof.core.redaction.patterns import hide
 from swarmproof.core.redaction.urls import tokens_in_path
-from swarmproof.core.script_objects import attribute_of, text_of
+from swarmproof.core.script_objects import attribute_of, fields_of, text_of
 from swarmproof.load.locust_adapter.frames import response_of_event
 from swarmproof.load.locust_adapter.http_clients.in_flight import failed_step_of
 from swarmproof.load.locust_adapter.http_clients.responses import reason_phrase, received_body, sent_head, sent_line
@@ -394,6 +394,9 @@ def _payload_text(payload: Any, chars: int) -> str | bytes:
     if isinstance(payload, bytearray | memoryview):
         with suppress(ValueError, TypeError):  # a view that was released, or has no dimension
             return bytes(payload[: 4 * chars])
+    if isinstance(payload, tuple) and (defaults := getattr(type(payload), "_field_defaults", None)):
+        # Such as a store's request or reply, most of whose fields are unused.
+        payload = {name: item for name, item in fields_of(payload).items() if item is not defaults.get(name, ...)}
     payload = start_of(payload, chars)
     if isinstance(payload, str):  # it says how large a message was
         return payload

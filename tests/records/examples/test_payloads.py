@@ -1,5 +1,6 @@
 """Requests to stores in examples: their credentials are hidden, and large values are not formatted."""
 
+import json
 from collections import namedtuple
 from types import SimpleNamespace
 
@@ -37,3 +38,15 @@ def test_only_the_start_of_a_large_value_is_formatted(value):
 def test_a_small_payload_stays_as_it_is():
     reply = KvReply("ok", "value")
     assert start_of(reply, 1000) is reply
+
+
+def test_a_store_shows_the_fields_that_it_used_by_name():
+    raw = RawExchange("kv", "get", KvReply("OK", "Paris"), None, KvRequest("get", "city"))
+    shown = raw.redacted(raw.credentials(), is_detailed=True)
+    assert json.loads(shown.reply) == {"result": "OK", "value": "Paris"}
+    assert json.loads(shown.request_body) == {"op": "get", "key": "city"}
+
+
+def test_the_request_to_a_store_is_shown_without_its_credential():
+    raw = RawExchange("kv", "put", KvReply("OK"), None, KvRequest("put", "password", SECRET))
+    assert json.loads(raw.redacted(raw.credentials(), is_detailed=True).request_body)["value"] == "***"
