@@ -133,13 +133,13 @@ class LoadAccounts(Accounts):
     def _record(self, ending: RequestLife, rpc: Rpc) -> None:
         name, failure, due_ns, call_ns = rpc.method.path, rpc.failure, rpc.intended_ns, rpc.call_ns
         if failure is None or rpc.is_expected:
-            length, sent, instead = rpc.received_bytes, rpc.request, ""
+            length, sent, instead = rpc.received_bytes, rpc.sent_request, ""
             if length > MAX_MESSAGE_BYTES or not sent.is_searchable:
                 sent, instead = sent.kept(), _instead_of_reply(rpc)
             ending.succeeded(name, due_ns, call_ns, rpc.return_ns, length, rpc.response, sent, failure, instead)
         elif isinstance(failure, GivenUp):
             end_wait()
-            ending.failed(name, due_ns, call_ns, rpc.return_ns, ScriptTimeout(), sent=rpc.request.kept())
+            ending.failed(name, due_ns, call_ns, rpc.return_ns, ScriptTimeout(), sent=rpc.sent_request.kept())
         elif isinstance(failure, Cancelled):
             ending.cancelled(name, rpc.unanswered_since_ns(), call_ns)
         else:
@@ -164,7 +164,7 @@ class LoadAccounts(Accounts):
 
     @staticmethod
     def _record_head(ending: RequestLife, rpc: BackgroundRpc, call_ns: int) -> None:
-        ending.succeeded(rpc.method.path, rpc.intended_ns, call_ns, rpc.head_ns, 0, None, rpc.request.kept(), None)
+        ending.succeeded(rpc.method.path, rpc.intended_ns, call_ns, rpc.head_ns, 0, None, rpc.sent_request.kept(), None)
 
     def _record_stream(self, ending: RequestLife, rpc: BackgroundRpc) -> None:
         life, failure, recording = rpc.life, rpc.failure, self._recording
@@ -199,8 +199,8 @@ def _instead_of_reply(rpc: Rpc) -> str:
     """Return what an example shows if the response must not be kept, or ""."""
     if rpc.received_bytes > MAX_MESSAGE_BYTES:
         return size_note(rpc.received_bytes)
-    return "" if rpc.request.is_searchable or rpc.response is None else _NOT_SEARCHED
+    return "" if rpc.sent_request.is_searchable or rpc.response is None else _NOT_SEARCHED
 
 
 def _sent_by_failed(rpc: Rpc) -> GrpcRequest:
-    return rpc.request.kept(may_be_quoted=isinstance(rpc.failure, BadStatus))
+    return rpc.sent_request.kept(may_be_quoted=isinstance(rpc.failure, BadStatus))

@@ -178,7 +178,7 @@ class _MultiCallable:
         timeout_ns = None if timeout is None or timeout > _MAX_TIMEOUT_S else int(timeout * 1e9)
         message = None if method.streams_requests else self._serialized(request)
         rpc = kind(channel._server, method, block, b"" if message is None else frame_message(message, encoding))
-        rpc.request = GrpcRequest(None if message is None else request, message, block)
+        rpc.sent_request = GrpcRequest(None if message is None else request, message, block)
         rpc.intended_ns = channel._accounts.due_ns()
         if timeout_ns is not None:
             rpc.expires_ns = max(1, monotonic_ns() + timeout_ns)

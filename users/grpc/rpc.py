@@ -83,9 +83,9 @@ class Rpc(Http2Exchange):
         "method",
         "observer",
         "received_bytes",
-        "request",
         "response",
         "return_ns",
+        "sent_request",
         "server",
         "trailers",
         "waits_for_ready",
@@ -97,7 +97,7 @@ class Rpc(Http2Exchange):
         self.block = block
         self.body: Any = body
         #: For examples, until the call is recorded.
-        self.request = _NO_REQUEST
+        self.sent_request = _NO_REQUEST
         #: The script's deadline, which the server is told; 0 without one.
         self.expires_ns = 0
         self.waits_for_ready = False
@@ -126,7 +126,7 @@ class Rpc(Http2Exchange):
 
     def release_request(self) -> None:
         """The call is recorded, and the script may keep its result for long."""
-        self.request, self.body = _NO_REQUEST, b""
+        self.sent_request, self.body = _NO_REQUEST, b""
 
     # -- in the calling greenlet ------------------------------------------------------------------------------------
 

@@ -62,7 +62,7 @@ def test_a_finished_call_does_not_hold_its_request(stub, sample):
     future = stub.Echo.future(sample.Wish(key="a"))
     future.result()
     for call in (future, stub.Echo.with_call(sample.Wish(key="a"))[1]):
-        assert (call.rpc.request.payload(), call.rpc.body) == (None, b"")
+        assert (call.rpc.sent_request.payload(), call.rpc.body) == (None, b"")
 
 
 @pytest.mark.parametrize(("name", "expected"), [("password", "hello ***"), ("city", f"hello {SECRET}")])
