@@ -90,7 +90,6 @@ def test_the_examples_import_only_from_the_plugins_module():
     assert {module for module in modules if module.startswith("swarmproof")} == {"swarmproof.plugins"}
 
 
-@pytest.mark.further
 def test_names_are_imported_on_first_use_and_none_imports_locust():
     program = """
 import sys, swarmproof.plugins

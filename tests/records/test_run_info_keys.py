@@ -44,11 +44,11 @@ def test_only_the_type_names_the_keys() -> None:
     package = Path(swarmproof.__file__).parent
     files = {str(path.relative_to(package)): path for path in package.rglob("*.py")}
     files |= {str(path): path for path in (package.parent / "users").rglob("*.py")}
-    # In these folders, `load` is a plan's table.
+    # In these files, `load` is a plan's table.
     sources = {
         name: path.read_text()
         for name, path in files.items()
-        if not name.startswith(("supervisor/plan/", "supervisor/search/capacity/loads"))
+        if not name.startswith(("supervisor/plan/", "commands/main_job", "supervisor/search/capacity/loads"))
     }
     suspects = {name: text for name, text in sources.items() if re.search(r"facts|\bload\b|RUN_JSON|\binfo\b", text)}
     found = [

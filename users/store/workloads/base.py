@@ -66,8 +66,11 @@ class Workload:
 class _WorkloadUser(Protocol):
     """A store's user while `--workload` selects its tasks."""
 
-    client: StoreClient
     workload: Workload
+
+    # `Protocol` evaluates the annotations of attributes, which would import Locust into the supervisor.
+    @property
+    def client(self) -> StoreClient: ...
 
 
 def _task(name: str) -> Callable[[Any], None]:
