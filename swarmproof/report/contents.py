@@ -25,6 +25,7 @@ from swarmproof.records.integrity.damage import needs_cross_check, open_salvaged
 from swarmproof.records.marks import MARKS_JSONL
 from swarmproof.records.measurements.breakers import Breakers, read_breakers
 from swarmproof.records.measurements.evidence import UNREPORTED
+from swarmproof.records.measurements.histogram import supports
 from swarmproof.records.measurements.latency import FAILED, LatencyStore
 from swarmproof.records.measurements.latency.loader import LatencyLoader
 from swarmproof.records.measurements.roles import Role
@@ -53,7 +54,7 @@ from swarmproof.report.changes.table import ChangeTable, change_table
 from swarmproof.report.elections.measuring import Election, measure_elections
 from swarmproof.report.failures import Failure, failures_of
 from swarmproof.report.json_values import mapping
-from swarmproof.report.numbers import count, times_of
+from swarmproof.report.numbers import count, duration
 from swarmproof.report.result import Result, result_of
 from swarmproof.report.stored_verdict import Counterexample, StoredVerdict
 lazy from swarmproof.judge.case import Case
@@ -181,7 +182,8 @@ class Contents:
             parts.append(f"the circuit breaker refused {count(refused)} more")
         if total.unknown:
             parts.append(f"{count(total.unknown)} with unknown outcome")
-        parts.append(f"p99 {times_of(total, [total.p99_us])[0]}")
+        if supports(self.latency.histogram().total, 99):
+            parts.append(f"p99 {duration(total.p99_us)}")
         return "; ".join(filter(None, [", ".join(parts), self.stored.check("liveness").brief]))
 
     @property

@@ -74,7 +74,7 @@ def run_markdown(contents: Contents) -> str:
         table(*split.table()) if (split := split_of(contents.run)) else "",
         *_elections(contents.elections),
         *_queries(queries_view(contents)),
-        table(*metric_table(metrics, only_supported=True)),
+        table(*metric_table(metrics)),
         public(left_out(contents.latency.metrics, metrics)),
         table(LEDGER_COLUMNS, ledger_rows(contents.stored)),
         table(EDIT_COLUMNS, edit_rows(contents.stored)),

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from typing import Any, Final
 
 #: With the figures beside it, a row of the table is then about as wide as the summary.
-NAME_CHARS: Final = 50
+NAME_CHARS: Final = 48
 
 
 def short_name(name: str) -> str:

@@ -5,7 +5,7 @@ clients   3 of 148 requests failed; no reply was wrong
 lost      22 of 145 writes, all acknowledged in the 0.8 s before the kill
 recovery  requests worked again within 5.38 s
 limits    none were set
-test      20 users ran 148 tasks; the script raised no exception; the load generator kept up
+test      20 users ran 148 tasks
 
 The values are the judge's. This only words them, and states each cause once.
 """
@@ -310,7 +310,9 @@ class _Writer:
         if default.holds:
             is_above = not parse(*sides_of(DEFAULT_LIMIT)).holds(default.measured or 0)
             text = f"{default.limit} was met" + ", since one failure never misses it" * is_above
-            return text if limits.results else self._qualified(LIMITS, text)
+            if limits.results:  # beside the user's own limits, only a surprise is worth a clause
+                return text if is_above else ""
+            return self._qualified(LIMITS, text)
         text = f"{default.limit} {'is undecided' if default.holds is None else 'was missed'}"
         is_its_own = problem and all(result.holds for result in limits.results)
         return self._because(text, problem) if problem and is_its_own else f"{text}: {default.text}"
@@ -352,7 +354,7 @@ class _Writer:
         return "; ".join(filter(None, parts)) or answer.sentence
 
     def _script(self) -> str:
-        """A finding or a remark has the exceptions. Their absence counts only if the test ran and was recorded."""
+        """Explain the exceptions that did not spoil the test. A finding or a remark has the others."""
         evidence = (self._contents.with_warm_up or self._contents.latency).evidence
         if self._answers[TEST].value is not Value.YES or not evidence.load.classes:
             return ""
@@ -362,9 +364,7 @@ class _Writer:
             return f"the script raised {some(counted, 'exception')} after failed requests, which fail_ratio counts"
         if exceptions and exceptions <= facts.after_requests_broken_by_faults:
             return f"the script raised {some(exceptions, 'exception')}, each after a request that a fault broke"
-        if evidence.raised and not exceptions:
-            return "the script raised no exception apart from failed asserts"
-        return "" if evidence.raised or self._contents.info.load.user_errors else "the script raised no exception"
+        return ""
 
     def _generator(self) -> str:
         load, latency = self._contents.info.load, self._contents.with_warm_up or self._contents.latency

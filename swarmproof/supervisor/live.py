@@ -17,6 +17,7 @@ from rich.text import Text
 from swarmproof.core.details import wants_details
 from swarmproof.core.listing import and_more
 from swarmproof.core.redaction import redact
+from swarmproof.records.measurements.histogram import supports
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.phases import BASELINE, CurrentPhase
 from swarmproof.report.names import short_name, with_short_names
@@ -39,6 +40,12 @@ _OTHER_LINES = 11
 _LEAST_OPERATIONS = 3
 _MOST_OPERATIONS = 16
 _BAR_WIDTH = 34
+
+
+def _percentile(figures: dict[str, Any], percent: int) -> str:
+    """Return a time from a line of progress or from one of its operations; "" if there are too few requests for it."""
+    is_known = figures.get("p99_us") and supports(int(figures.get("count", 0)), percent)
+    return duration(float(figures.get(f"p{percent}_us", 0.0))) if is_known else ""
 
 
 class LiveProgress:
@@ -91,7 +98,10 @@ class LiveProgress:
         self._totals.append((float(line.get("elapsed_s", 0.0)), line.get("count", 0)))
         self.refresh()
         is_same_wait = self._awaited and self._awaited == self.phase.awaited
-        if self._live is None and self._seen >= (self._next_reminder if is_same_wait else self._next_plain):
+        is_due = self._seen >= (self._next_reminder if is_same_wait else self._next_plain)
+        # A line in the last second would only anticipate the result. A load that overruns gets further ones.
+        is_ending = self._run_time_s and abs(self._totals[-1][0] - self._run_time_s) < 1 and self._next_plain
+        if self._live is None and is_due and not is_ending:
             self._next_plain, self._next_reminder = self._seen + PLAIN_EVERY_S, self._seen + _WAITING_EVERY_S
             self._awaited = self.phase.awaited
             self._printer.say(self._text())
@@ -109,8 +119,8 @@ class LiveProgress:
 
     def _text(self) -> str:
         parts = [self._elapsed(float(self._last.get("elapsed_s", 0.0)), width=5), *self._counts()]
-        if self._last.get("p99_us") and not self._last.get("has_only_intervals"):
-            parts.append(f"p99 {duration(float(self._last['p99_us']))}")
+        if (p99 := _percentile(self._last, 99)) and not self._last.get("has_only_intervals"):
+            parts.append(f"p99 {p99}")
         for cluster in (one for one in self._clusters if one.has_leader and one.members[1:]):
             found = cluster.leader()
             name = cluster.member_of(found.node).name if found is not None else None
@@ -212,7 +222,7 @@ class LiveProgress:
     @staticmethod
     def _cells(name: str, one: dict[str, Any]) -> Iterable[str]:
         counts = [count(int(one.get(key, 0))) for key in ("count", "failed", "unknown")]
-        times = [duration(float(one.get(key, 0.0))) if one.get("p99_us") else "–" for key in ("p50_us", "p99_us")]
+        times = [_percentile(one, percent) or "–" for percent in (50, 99)]
         return [short_name(printable(name)), *counts, rate(float(one.get("rate", 0.0))), *times]
 
     @staticmethod

@@ -57,6 +57,7 @@ def describe_load(request: RunRequest, scenario: Path, targets: Sequence[Target]
         hosts=hosts,
         targets=addresses,
         portless_targets=[target.name for target in targets if target.kind == "command" and not target.address],
+        listed_addresses=[target.address for target in targets if target.address],
         links=links,
         target_pids=lambda: _local_pids(targets),
         is_host_fixed=any(target.why_missed_by(None) is not None for target in targets),

@@ -131,10 +131,8 @@ def _start_servers(request: RunRequest, testbed: Testbed, printer: Printer, pod_
         pod_workers.save_file_list(testbed.run.path)
     start_targets(request, testbed)
     prepare_deploys([fault.spec for fault in request.resolved.schedule], testbed.targets, testbed.commands)
-    printer.say("")
-    # Each target has just announced its address, so the table adds something only for those with several nodes.
-    has_nodes = any(len(target.members) > 1 for target in testbed.targets)
-    if testbed.targets and not request.quiet and (has_nodes or wants_details()):
+    if testbed.targets and not request.quiet and wants_details():  # each target has just announced its address
+        printer.say("")
         printer.table(targets_table(testbed.rows()))
 
 

@@ -10,6 +10,8 @@ _CONTINUATION = re.compile(r"\n {10}(?=\S)")
 _LOG_PREFIX = re.compile(r"^\[.+?\] \S+?/")
 #: A random id, or a figure with its groups of thousands and its unit of time.
 _FIGURE = re.compile(r"\br?[0-9a-fA-F]{8,}\b|\d+(?: \d{3}\b)*(?:\.\d+)?(?: ?(?:[mµu]?s|min)\b)?")
+#: Three or more cells of a table, or headings such as `p#`. Which percentiles it has depends on its counts.
+_CELLS = re.compile(r"(?: (?:p?#|–)(?!\S)){3,}")
 #: Words that come and go with the timing of a run, by the label of their line. Figures are `#` here.
 _BY_TIMING = {
     "failed": r"; # for other reasons.*",
@@ -29,7 +31,8 @@ _WHEN_BUSY = (("next ", "next for reliable response times"), ("verdict VALID ", 
 def _wording(text: str) -> list[str]:
     lines = _CONTINUATION.sub(" ", text).splitlines()
     split_lines = (_FIGURE.sub("#", _LOG_PREFIX.sub("", line)).split() for line in lines)
-    return [re.sub(_BY_TIMING.get(words[0], "$"), "", " ".join(words)) for words in split_lines if words]
+    texts = (re.sub(_BY_TIMING.get(words[0], "$"), "", " ".join(words)) for words in split_lines if words)
+    return [_CELLS.sub(" #", text) for text in texts]
 
 
 def first_missing(shown: str, printed: str) -> str | None:

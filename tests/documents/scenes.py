@@ -219,7 +219,7 @@ SCENES = {
             Step(
                 "swarmproof run orders.py --host tcp://127.0.0.1:6379 -u 20 -t 30s",
                 "swarmproof run orders.py --host tcp://127.0.0.1:6379 -u 5 -t 2s",
-                ("kv append", "final read of 40 keys at 1 node", "verdict VALID"),
+                ("kv append", "verdict VALID"),
             ),
             Step("", "swarmproof run basket.py --host tcp://127.0.0.1:6379 -u 5 -t 2s", ("kv append", "verdict VALID")),
             Step(

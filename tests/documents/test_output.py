@@ -9,7 +9,7 @@ from tests.support.console import LABELS
 SHOWN = """...
 verdict INVALID   seats: 138 of 846 acknowledged writes were lost when app was killed
 recovery  requests worked again within 2.31 s
-test      10 users ran 891 tasks (2 failed); 1 task was still running at the end; the load generator kept up
+test      10 users ran 891 tasks (2 failed); 1 task was still running at the end
 next      sync each write
 """
 PRINTED = """running seats.toml
@@ -38,6 +38,13 @@ def test_figures_and_line_breaks_may_differ() -> None:
 )
 def test_other_words_are_noticed(old: str, new: str, label: str) -> None:
     assert first_missing(SHOWN, PRINTED.replace(old, new)).startswith(label)
+
+
+def test_a_table_may_have_other_percentiles() -> None:
+    shown = "operation  count  p50  p95  p99  max\nGET /  80  0  5 ms  9 ms  –  12 ms"
+    printed = "operation  count  p50  p95  p99  p99.9  max\nGET /  1 200  0  5 ms  9 ms  10 ms  11 ms  12 ms"
+    assert first_missing(shown, printed) is None
+    assert first_missing(shown, printed.replace("GET", "PUT"))
 
 
 def test_another_order_is_noticed() -> None:

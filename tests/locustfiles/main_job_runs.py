@@ -3,9 +3,14 @@
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory
+from swarmproof.report.contents import read_contents
+from swarmproof.report.summary import summary_of
 from tests.support.processes import wait_until
+from tests.support.real_runs import Result
 
 WITHIN_S = 120
+#: What a healthy run of 10 s may print.
+MAX_LINES, MAX_CHARS = 45, 120
 
 
 def assert_valid(run: RunDirectory, *, kills: int, exit_code: int | None = None) -> None:
@@ -21,6 +26,16 @@ def assert_valid(run: RunDirectory, *, kills: int, exit_code: int | None = None)
     assert sum(fault.took_effect for fault in read_faults(run)) == kills
     (reads,) = run.read_json(RUN_JSON)["final_reads"].values()
     assert list(reads["nodes"].values()) == [reads["keys"]] * 3
+
+
+def assert_brief(result: Result) -> None:
+    """A starved machine gives a run something to report, which takes further lines."""
+    lines = result.console.replace(str(result.directory.path), "RUN").splitlines()
+    assert [line for line in lines if len(line) > MAX_CHARS] == []
+    assert sum("kv://" in line for line in lines) == 1
+    assert sum("p50" in line.split() and "count" in line.split() for line in lines) == 1
+    is_healthy = result.returncode == 0 and not summary_of(read_contents(result.directory)).remarks
+    assert len(lines) <= MAX_LINES or not is_healthy, result.console
 
 
 def wait_for_load(run: RunDirectory) -> None:

@@ -19,7 +19,7 @@ from swarmproof.load.fleet.distributed.loopback_targets import loopback_ports
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory
-from tests.locustfiles.main_job_runs import WITHIN_S, assert_valid, wait_for_load
+from tests.locustfiles.main_job_runs import WITHIN_S, assert_brief, assert_valid, wait_for_load
 from tests.support.processes import ROOT, ServerProcess, wait_until
 from tests.support.real_runs import RealRun, real_run
 
@@ -113,11 +113,14 @@ def test_sigkill_leaves_nothing(locust: Locust, run: RunDirectory) -> None:
 
 
 @pytest.mark.extended
+@pytest.mark.usefixtures("without_details")
 def test_master_and_workers(locust: Locust, run: RunDirectory) -> None:
     live = locust("-u 20 -t 10s", expect_workers=2)
     workers = [live.add_worker(None) for _ in range(2)]
-    assert_valid(run, kills=1, exit_code=live.finish().returncode)
+    result = live.finish()
+    assert_valid(run, kills=1, exit_code=result.returncode)
     assert [worker.wait(WITHIN_S) for worker in workers] == [0, 0]
+    assert_brief(result)
 
 
 def judged(live: RealRun, before: str = "") -> dict[str, Any]:

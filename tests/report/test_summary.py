@@ -150,20 +150,20 @@ def test_a_pass_names_what_it_does_not_cover(tmp_path, verdict, is_named):
 
 
 @pytest.mark.parametrize(
-    ("load", "has_kept_up"),
+    ("load", "is_mentioned"),
     [
-        ({}, True),
+        ({}, False),
         ({"hub_lag_p99_s": None}, False),
-        ({"hub_lag_p99_s": 0.9}, False),
-        ({"lagged_seconds": list(range(100, 110))}, False),
-        ({"generator_throttled_share": 0.2}, False),
-        ({"rate": "10", "dropped": 5}, False),
+        ({"hub_lag_p99_s": 0.9}, True),
+        ({"lagged_seconds": list(range(100, 110))}, True),
+        ({"generator_throttled_share": 0.2}, True),
+        ({"rate": "10", "dropped": 5}, True),
         ({"lost_workers": ["a"]}, False),
     ],
 )
-def test_the_generator_is_said_to_have_kept_up_only_if_that_was_measured(tmp_path, load, has_kept_up):
+def test_the_generator_is_mentioned_only_if_it_fell_short(tmp_path, load, is_mentioned):
     contents = killed(tmp_path, facts={"load": {"hub_lag_p99_s": 0.002, "generator_cpu_share": 0.1} | load})
-    assert ("the load generator kept up" in answers_in(printed(contents))["test"]) == has_kept_up
+    assert ("the load generator" in answers_in(printed(contents))["test"]) == is_mentioned
 
 
 def places_in(value):

@@ -106,6 +106,26 @@ def test_a_pipe_gets_a_line_now_and_then_and_no_escapes() -> None:
     assert out.getvalue() == "    0 of 30 s   20 users   1 238/s   3 failed   0 unknown   p99 9.70 ms\n"
 
 
+@pytest.mark.parametrize(("count", "times"), [(1, 0), (99, 1), (100, 2)])
+def test_a_percentile_of_too_few_requests_is_not_shown(count: int, times: int) -> None:
+    printer, out = printer_on(40, terminal=False)
+    live = LiveProgress(printer, [], 30.0)
+    live.show(line(count=count))
+    assert ("p99" in out.getvalue()) == (times == 2)
+    (total,) = (text for text in panel_text(live, printer, out) if text.startswith("all "))
+    assert total.count(" ms") == times
+
+
+@pytest.mark.parametrize(("elapsed_s", "lines"), [(5.0, 2), (9.9, 1), (10.2, 1), (15.0, 2)])
+def test_a_pipe_gets_no_line_just_before_the_result(monkeypatch, elapsed_s: float, lines: int) -> None:
+    monkeypatch.setattr("swarmproof.supervisor.live.PLAIN_EVERY_S", 0.0)
+    printer, out = printer_on(40, terminal=False)
+    live = LiveProgress(printer, [], 10.0)
+    live.show(line(0.0))
+    live.show(line(elapsed_s))
+    assert out.getvalue().count("\n") == lines
+
+
 def test_quiet_shows_nothing() -> None:
     printer, out = printer_on(40, quiet=True)
     with LiveProgress(printer, [], 30.0) as live:

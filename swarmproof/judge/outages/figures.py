@@ -16,7 +16,7 @@ from swarmproof.judge.outages.history import NEVER, Bools, Rows, UserHistory
 from swarmproof.judge.outages.request_timeline import BASELINE_S, Timeline
 from swarmproof.records.measurements.bursts import GAP_NS
 from swarmproof.records.measurements.during import Period, TimesDuring, times_during
-from swarmproof.records.measurements.histogram import Histogram, highest_equivalent_us, merge
+from swarmproof.records.measurements.histogram import Histogram, highest_equivalent_us, merge, supports
 from swarmproof.records.measurements.latency import SERVICE
 
 #: Requests are normal again when, for this long, their p99 and share of errors are within `BACK_FACTOR` of the
@@ -30,8 +30,6 @@ LOOK_FOR_S: Final = 60
 MIN_BASELINE: Final = 20
 #: Slower than this is delayed: many times a healthy answer, shorter than an election.
 DELAYED_US: Final = 100_000
-#: The p99 of fewer samples is only their maximum.
-MIN_FOR_P99: Final = 100
 #: Requests this close to an outage are examined too: a gap begins with a success before it and ends with one after it.
 AROUND_S: Final = 5
 
@@ -182,7 +180,7 @@ def percentiles(
     for phase, times in phases.items():
         p50_us, p99_us = times.percentiles_us((50, 99))
         found[f"p50_{phase}_us"] = round(p50_us) if times.total else None
-        found[f"p99_{phase}_us"] = round(p99_us) if times.total >= MIN_FOR_P99 else None
+        found[f"p99_{phase}_us"] = round(p99_us) if supports(times.total, 99) else None
     return found
 
 

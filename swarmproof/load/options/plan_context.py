@@ -38,6 +38,8 @@ class PlanContext(NamedTuple):
     host_source: str = ""
     #: Whether the plan or `--claims` states a claim.
     has_claim: bool = False
+    #: The addresses of all targets, which the supervisor has printed.
+    listed_addresses: Sequence[str] = ()
 
     @classmethod
     def from_json(cls, fields: Sequence[Any]) -> PlanContext:
@@ -45,7 +47,9 @@ class PlanContext(NamedTuple):
         addresses, has_end, links, *others = fields
         context = cls(addresses, has_end, {int(port): link for port, link in dict(links).items()}, *others)
         return context._replace(
-            portless_targets=tuple(context.portless_targets), target_pids=tuple(context.target_pids)
+            portless_targets=tuple(context.portless_targets),
+            target_pids=tuple(context.target_pids),
+            listed_addresses=tuple(context.listed_addresses),
         )
 
 

@@ -100,6 +100,8 @@ class Breakdown:
     stages: tuple[StageRow, ...] = ()
     #: The run had several classes, but its records do not say which of them sent each request.
     lacks_classes: bool = False
+    #: Several classes sent requests of one name, so the figures by name do not tell the classes apart.
+    has_shared_names: bool = False
 
     @property
     def ramp_parts(self) -> list[StageRow]:
@@ -123,7 +125,9 @@ def breakdown_of(latency: LatencyStore, load: LoadInfo) -> Breakdown:
     schedules = [Schedule(group, load, store, parts, within_s) for group in groups]
     schedules = [schedule for schedule in schedules if schedule.has_rows(schedule.steps, MAX_PARTS)]
     most = max(2, min(MAX_STAGES, MAX_ROWS // max(len(schedules), 1)))
-    return Breakdown(classes, tuple(row for schedule in schedules for row in schedule.rows(most)), lacks_classes)
+    stages = tuple(row for schedule in schedules for row in schedule.rows(most))
+    names = [name for part in interruptible(parts.values()) if part is not None for name in part.request_rows()]
+    return Breakdown(classes, stages, lacks_classes, has_shared_names=len(set(names)) < len(names))
 
 
 def _reach_s(store: LatencyStore) -> tuple[int, int]:

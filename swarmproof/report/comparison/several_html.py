@@ -113,7 +113,7 @@ def _trend_charts(trend: Trend) -> dict[str, str]:
     rows = trend.runs
     figures: list[tuple[str, list[float | None], Callable[[float], str]]] = [
         ("Rate, per second", [row.rate if row.count else None for row in rows], rate),
-        ("p99 response time", [row.p99_us if row.p999_us else None for row in rows], duration),
+        ("p99 response time", [row.shown_us(99) for row in rows], duration),
         ("First acknowledged write after a fault", [row.first_ack_s for row in rows], in_words),
     ]
     return {

@@ -5,6 +5,7 @@ from typing import Final
 from swarmproof.core.labels import labels_text
 from swarmproof.core.listing import and_more
 from swarmproof.judge.outages.recovery import bound_over_faults
+from swarmproof.report.changes.cells import time_text
 from swarmproof.report.comparison.compared_metrics import metric_rows
 from swarmproof.report.comparison.comparing import HONESTY, Comparison, OperationPair, Percentile
 from swarmproof.report.comparison.trend_of_runs import RunRow, Trend
@@ -121,7 +122,7 @@ def _name_lines(trend: Trend) -> list[str]:
 
 
 def trend_row(row: RunRow) -> list[str]:
-    times_us = [duration(value) if row.p999_us else "–" for value in (row.p50_us, row.p99_us, row.p999_us)]
+    times_us = [time_text(row.shown_us(percent)) for percent in (50, 99, 99.9)]
     first_ack = f"{row.first_ack_s:.2f} s" if row.first_ack_s is not None else "–"
     verdict = row.headline or row.verdict.upper()
     return [

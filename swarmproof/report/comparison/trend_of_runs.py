@@ -5,6 +5,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any, Final
 
+from swarmproof.records.measurements.histogram import supports
 from swarmproof.report.causes.slowest import slowest_records
 from swarmproof.report.causes.split import split_of
 from swarmproof.report.changes.table import ChangeTable
@@ -56,6 +57,11 @@ class RunRow:
     labels: dict[str, str] = field(default_factory=dict)
     slowest: list[dict[str, Any]] | None = None
     split: dict[str, Any] | None = None
+
+    def shown_us(self, percent: float) -> float | None:
+        """Return p50, p99 or p99.9; None if the run has too few timed requests for it."""
+        times_us = {50: self.p50_us, 99: self.p99_us, 99.9: self.p999_us}
+        return times_us[percent] if self.p999_us and supports(self.count, percent) else None
 
     @property
     def when(self) -> str:

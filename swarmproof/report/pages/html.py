@@ -103,7 +103,7 @@ def _without_plotly(contents: Contents) -> str:
         data["queries"] = queries.charts
     data["rates"] = rate_series(contents)
     data["users"] = user_series(contents, zero_of(contents))
-    metric_columns, metric_rows = metric_table(contents.latency.metrics.all(), only_supported=True)
+    metric_columns, metric_rows = metric_table(contents.latency.metrics.all())
     remarks = [(_REMARKS[label], text) for label, text in summary.remarks if label in _REMARKS]
     unfolded = {election.fault for election in worst(contents.elections, BRIEF_ELECTIONS)}
     command = reproduction(contents)

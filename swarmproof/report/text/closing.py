@@ -19,7 +19,7 @@ from swarmproof.report.topics.load_account import load_summary
 from swarmproof.report.topics.remarks import Remark, remarks_of
 
 #: A longer line is continued on the next.
-WIDTH: Final = 150
+WIDTH: Final = 120
 LABEL_WIDTH: Final = 10
 #: Only a clause that quotes a reply or a message is longer.
 _CLAUSE_CHARS: Final = 380
@@ -101,7 +101,7 @@ def _wrapped(line: str) -> list[str]:
     if len(line) <= WIDTH:
         return [line]
     joined = _TO_COPY.sub(lambda found: found[0].replace(" ", "_"), line)
-    ends = (joined.rfind(mark, WIDTH // 3, WIDTH) + 1 for mark in ("; ", ". ", ": ", ", ", " "))
+    ends = (joined.rfind(mark, WIDTH // 4, WIDTH) + 1 for mark in ("; ", ". ", ": ", ", ", " "))
     end = next(filter(None, ends), WIDTH)
     if any(found.start() < end < found.end() for found in _TO_COPY.finditer(line)):
         end = joined.rfind(" ", 2 * LABEL_WIDTH, WIDTH) + 1 or joined.find(" ", WIDTH) + 1

@@ -94,11 +94,15 @@ def _level(value: float | None, unit: str) -> str:
 
 
 def console_tables(breakdown: Breakdown) -> list[list[str]]:
-    """Return the lines of each table, which are none if the run has a single class and a single, level stage."""
+    """Return the lines of each table, which are none if the run has a single class and a single, level stage.
+
+    If each class has its own names, its row only adds up rows of the table of requests, and is left to `--details`.
+    """
     most = None if wants_details() else BRIEF_ROWS
+    classes = class_table(breakdown, most) if wants_details() or breakdown.has_shared_names else Table([], [])
     tables, stage_rows = [], len(breakdown.stages) + len(breakdown.ramp_parts)
     for (columns, rows), total, noun in (
-        (class_table(breakdown, most), len(breakdown.classes), "class"),
+        (classes, len(breakdown.classes), "class"),
         (stage_table(_brief_stages(breakdown.stages, most)), stage_rows, "stage"),
     ):
         if rows:

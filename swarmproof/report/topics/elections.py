@@ -6,13 +6,12 @@ from typing import Final, NamedTuple
 from swarmproof.core.details import wants_details
 from swarmproof.core.listing import name_some
 from swarmproof.report.changes.cells import time_text
-from swarmproof.report.elections.measuring import Election, Figures
+from swarmproof.report.elections.measuring import Election, Figures, Row
 from swarmproof.report.elections.periods import Until
-from swarmproof.report.names import short_name
 from swarmproof.report.numbers import count, some
 from swarmproof.report.topics.table import aligned
 
-#: Without `--details`, the console has so many tables, so that the summary stays in view.
+#: Without `--details`, the console has so many elections, so that the summary stays in view.
 BRIEF_ELECTIONS: Final = 3
 _NO_LEADER: Final = {Until.HEALED: "the fault had ended", Until.END_OF_LOAD: "the end of the load"}
 
@@ -77,12 +76,35 @@ def worst(elections: Sequence[Election], most: int | None) -> list[Election]:
 
 
 def election_lines(elections: Sequence[Election]) -> list[list[str]]:
-    """Return the console's lines for each election that it shows."""
-    shown = worst(elections, None if wants_details() else BRIEF_ELECTIONS)
-    blocks = [_lines(election_table(election)) for election in shown]
+    """Return the console's blocks of lines: with `--details` a table for each election, otherwise one for all."""
+    if wants_details():
+        return [_lines(election_table(election)) for election in elections]
+    shown = worst(elections, BRIEF_ELECTIONS)
+    lines = [line for election in shown for line in _brief_lines(election)]
     if omitted := len(elections) - len(shown):
-        blocks[-1].append(f"not shown: the tables of {some(omitted, 'more kill')} of a leader (--details)")
-    return blocks
+        lines.append(f"not shown: {some(omitted, 'more kill')} of a leader (--details)")
+    return [lines] if lines else []
+
+
+def _brief_lines(election: Election) -> list[str]:
+    texts = [_total_text(election.rows[-1])] if election.rows else []
+    return [_title(election), *(f"  {text}" for text in (*texts, *_notes(election)))]
+
+
+def _total_text(row: Row) -> str:
+    """Such as `8 requests were open, 0 failed; p50 312 ms, max 315 ms (before: 1.13 ms, 15.8 ms)`."""
+    during = row.during
+    if not during.count:
+        return "no request was open in that time"
+    verb = "was" if during.count == 1 else "were"
+    text = f"{some(during.count, 'request')} {verb} open, {count(during.failed)} failed"
+    text += f", {count(during.unknown)} unknown" * bool(during.unknown)
+    names = ("p50", "p90" if during.p99_us is None else "p99", "max")
+    times_us = {name: (getattr(during, f"{name}_us"), getattr(row.before, f"{name}_us")) for name in names}
+    known = {name: pair for name, pair in times_us.items() if pair[0] is not None}
+    text += f"; {', '.join(f'{name} {time_text(now_us)}' for name, (now_us, _) in known.items())}"
+    before = ", ".join(time_text(before_us) for _, before_us in known.values())
+    return f"{text} (before: {before})" if row.before.count else text
 
 
 def _lines(table: Table) -> list[str]:
@@ -90,7 +112,7 @@ def _lines(table: Table) -> list[str]:
         return [table.title, *table.notes]
     half = 1 + len(table.columns)
     rows = [["operation", *table.columns, *table.columns], *table.rows]
-    left = aligned([[row[0] if wants_details() else short_name(row[0]), *row[1:half]] for row in rows], fits_cells=True)
+    left = aligned([row[:half] for row in rows], fits_cells=True)
     right = aligned([["", *row[half:]] for row in rows], fits_cells=True)
     before, during = table.periods
     heading = f"{before:>{len(left[0])}}  |{during:>{len(right[0])}}"

@@ -23,7 +23,7 @@ _OFTEN = 0.1
 
 
 def keeping_up_text(load: LoadInfo, latency: LatencyStore, *, has_sent_all: bool, has_late_limit: bool = False) -> str:
-    """Say for the line `test` whether the generator was on time; "" if that was not measured.
+    """Say for the line `test` how the generator fell short; "" if it kept up, or that was not measured.
 
     Arrivals are also missed when every user waits for the server. Without `has_sent_all`, it therefore gives figures.
     `has_late_limit` says that the lateness has left a limit undecided.
@@ -45,7 +45,7 @@ def keeping_up_text(load: LoadInfo, latency: LatencyStore, *, has_sent_all: bool
         return used and f"the load generator {f'used {used}' if is_busy else f'was not overloaded ({used})'}"
     late_s = len(load.measured_lagged_seconds)
     text = "the load generator kept up" + (f" in all but {some(late_s, 'second')}" if late_s else "")
-    return f"{text}, but used {used}" if is_busy else text
+    return f"{text}, but used {used}" if is_busy else text * bool(late_s)
 
 
 def lateness_text(latency: LatencyStore, shown: Callable[[str], str] = short_name) -> str:

@@ -56,18 +56,17 @@ def _supported(values: Values, which: str | float) -> float | None:
     return values.figure(which) if isinstance(which, str) or supports(values.complete.count, which) else None
 
 
-def metric_table(infos: Sequence[MetricInfo], *, only_supported: bool = False) -> tuple[list[str], list[list[str]]]:
+def metric_table(infos: Sequence[MetricInfo]) -> tuple[list[str], list[list[str]]]:
     """Return the columns and the rows. Only a table with a group has columns for incomplete blocks.
 
-    With `only_supported`, a percentile of too few values is a dash.
+    A percentile of too few values is a dash.
     """
-    figure = _supported if only_supported else Values.figure
     has_groups = any(info.kind == GROUP for info in infos)
     rows = []
     for info in interruptible(infos):
         values = info.values()
         incomplete = [count(values.failed), count(values.unfinished)] if info.kind == GROUP else ["–", "–"]
-        figures = [shown(figure(values, which), is_time=info.is_time) for which in _FIGURES.values()]
+        figures = [shown(_supported(values, which), is_time=info.is_time) for which in _FIGURES.values()]
         if info.is_share:  # percentiles of 0 and 1 say nothing more
             figures = [shown_share(values) if name == "mean" else "–" for name in _FIGURES]
         rows.append([label(info), count(values.complete.count), *(incomplete if has_groups else ()), *figures])

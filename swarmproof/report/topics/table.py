@@ -1,6 +1,6 @@
 """The table of percentiles, the same for a plan, plain Locust, report.html and Locust's own report."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Final
 
 from swarmproof.core.details import wants_details
@@ -10,6 +10,7 @@ from swarmproof.records.measurements.histogram import supports
 from swarmproof.records.measurements.latency.store import LatencyStore
 from swarmproof.records.measurements.latency.summary import Summary
 from swarmproof.records.measurements.latency_recorder import RESPONSE, SERVICE
+from swarmproof.records.measurements.roles import Role
 from swarmproof.report.changes.detection import FACTOR, NOTICEABLE_US
 from swarmproof.report.names import short_name
 from swarmproof.report.numbers import count, rate, some, times_of
@@ -24,9 +25,13 @@ _CELL: Final = 9
 MAX_ROWS: Final = 30
 #: So many of them are kept for the busiest names, which URLs that each failed once would displace.
 _BUSIEST: Final = 20
+#: More rows cannot be read at a glance, so a longer table leaves out the connections that never failed.
+_ROWS_WITH_CONNECTIONS: Final = 12
+#: The console has these only with `--details`.
+_DETAILED_COLUMNS: Final = ("p90", "p99.99")
 
 
-def cells(summary: Summary) -> list[str]:
+def _cells(summary: Summary) -> list[str]:
     """One row, below COLUMNS."""
     percentiles = (summary.p50_us, summary.p90_us, summary.p95_us, summary.p99_us, summary.p999_us, summary.p9999_us)
     counts = [count(number) for number in (summary.count, summary.failed, summary.unknown)]
@@ -42,20 +47,23 @@ def names_with_total(store: LatencyStore) -> list[str | None]:
 def percentile_table(
     store: LatencyStore, names: Sequence[str | None], kind: str = RESPONSE
 ) -> tuple[list[str], list[list[str]]]:
-    """Return columns and rows as `cells` does, but only with the percentiles that their counts support."""
+    """Return the `supported_table` of these names. None stands for all requests."""
     return supported_table([Figures.of(store, name, kind) for name in names])
 
 
-def supported_table(figures: Sequence[Figures]) -> tuple[list[str], list[list[str]]]:
-    """Return the columns and rows of any figures, with a dash for each percentile that has too few values."""
+def supported_table(figures: Sequence[Figures], without: Collection[str] = ()) -> tuple[list[str], list[list[str]]]:
+    """Return the columns and rows of any figures, with a dash for each percentile that has too few values.
+
+    A percentile that no row supports has no column, and neither have those in `without`.
+    """
 
     def unsupported(timed: int) -> set[str]:
         return {f"p{percent}" for percent in _PERCENTS if not supports(timed, percent)}
 
-    omitted = unsupported(max((timed for _, timed in figures), default=0))
+    omitted = unsupported(max((timed for _, timed in figures), default=0)).union(without)
     columns, rows = [column for column in COLUMNS if column not in omitted], []
     for summary, timed in figures:
-        texts = dict(zip(COLUMNS, cells(summary), strict=True)) | dict.fromkeys(unsupported(timed), "–")
+        texts = dict(zip(COLUMNS, _cells(summary), strict=True)) | dict.fromkeys(unsupported(timed), "–")
         rows.append([texts[column] for column in columns])
     return columns, rows
 
@@ -73,26 +81,39 @@ def sent_late(store: LatencyStore) -> list[str | None]:
     return list(filter(differs, names_with_total(store)))
 
 
-def table_lines(summaries: Sequence[Summary]) -> list[str]:
-    """Head and rows as aligned text; [] without rows."""
-    return aligned([COLUMNS, *map(cells, summaries)]) if summaries else []
-
-
 def console_table(store: LatencyStore, *, with_total: bool = True) -> list[str]:
-    """Without `--details`, names are shortened, and only the busiest and those with the most failures have a row."""
-    rows = [store.summary(name) for name in store.operations()]
-    total = [store.summary()] if with_total and rows[1:] else []
-    if wants_details() or not rows:
-        return table_lines(rows + total) + _notes(store, rows)
+    """Return the aligned rows and their notes. Without `--details`, a long table is shortened, and so are its names."""
+    if not (every := [Figures.of(store, name) for name in store.operations()]):
+        return []
+    is_brief, rows = not wants_details(), [figures.summary for figures in every]
+    connections = _plain_connections(store, rows) if is_brief else set()
+    rare = _rare_names([row for row in rows if row.operation not in connections]) if is_brief else set()
+    omitted = connections | rare
+    shown = [figures for figures in every if figures.summary.operation not in omitted]
+    total = [Figures.of(store)] if with_total and every[1:] else []
+    columns, texts = supported_table(shown + total, _DETAILED_COLUMNS if is_brief else ())
+    lines = aligned([columns, *([short_name(name) if is_brief else name, *cells] for name, *cells in texts)])
+    return lines + _omission_note(rare) + _notes(store, [figures.summary for figures in shown])
+
+
+def _plain_connections(store: LatencyStore, rows: Sequence[Summary]) -> set[str]:
+    """Return the rows of connections that a long table of requests can do without."""
+    names = set(store.rows_in(Role.CONNECT))
+    if len(rows) <= _ROWS_WITH_CONNECTIONS or len(names) == len(rows):
+        return set()
+    return {row.operation for row in rows if row.operation in names and not (row.failed or row.unknown)}
+
+
+def _rare_names(rows: Sequence[Summary]) -> set[str]:
+    """Return the names beyond `MAX_ROWS`. The busiest are kept, and then those with the most failures."""
     others = sorted(rows, key=lambda row: row.count, reverse=True)[_BUSIEST:]
     others.sort(key=lambda row: row.failed + row.unknown, reverse=True)
-    omitted = {row.operation for row in others[MAX_ROWS - _BUSIEST :]}
-    shown = [row for row in rows if row.operation not in omitted] + total
-    lines = aligned([COLUMNS, *([short_name(name), *figures] for name, *figures in map(cells, shown))])
-    if omitted:
-        advice = "; if URLs differ only in their values, group them with name=" * any("/" in name for name in omitted)
-        lines.append(f"not shown: {some(len(omitted), 'more name')} (--details){advice}")
-    return lines + _notes(store, [row for row in rows if row.operation not in omitted])
+    return {row.operation for row in others[MAX_ROWS - _BUSIEST :]}
+
+
+def _omission_note(rare: Collection[str]) -> list[str]:
+    advice = "; if URLs differ only in their values, group them with name=" * any("/" in name for name in rare)
+    return [f"not shown: {some(len(rare), 'more name')} (--details){advice}"] if rare else []
 
 
 def _notes(store: LatencyStore, rows: Sequence[Summary]) -> list[str]:

@@ -106,6 +106,8 @@ class LoadSpec:
     is_host_fixed: bool = False
     warm_up_s: float = 0.0
     portless_targets: Sequence[str] = field(default=(), kw_only=True)
+    #: The addresses of all targets, which the console has listed.
+    listed_addresses: Sequence[str] = field(default=(), kw_only=True)
     has_faults: bool = False
     folder: Path = Path()  # of the plan
     worker_files: Sequence[str] = ()  # further files for remote workers, relative to `folder`
@@ -185,6 +187,7 @@ class LocustFleet:
             load.warm_up_s,
             holds_last_stage=has_run_time and load.has_faults,
             portless_targets=load.portless_targets,
+            listed_addresses=[self._without_password(address) for address in load.listed_addresses],
             folder=os.path.abspath(load.folder),
             class_loads=load.class_loads,
             last_deadline_s=load.last_deadline_s,

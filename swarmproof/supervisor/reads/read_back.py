@@ -84,12 +84,12 @@ def in_words(keys: int, nodes: int) -> str:
 
 
 def describe(found: Mapping[str, Any]) -> list[str]:
-    """Return the console lines for one entry of `final_reads` in run.json."""
+    """Return the console lines for one entry of `final_reads` in run.json. What went well is a detail."""
     read = FinalRead.from_json(found)
     lines = [] if read.problem is None else [f"no final read: {read.problem}"]
     lines += [f"final read: {node} {why}" for node, why in read.unread.items()]
     lines += [f"final read: {node} {read.why_late(node).removesuffix(' before the final reads')}" for node in read.late]
-    if reached := sum(answered > 0 for answered in read.nodes.values()):
+    if wants_details() and (reached := sum(answered > 0 for answered in read.nodes.values())):
         lines.append(in_words(read.keys or 0, reached))
     return lines
 

@@ -10,11 +10,12 @@ from dataclasses import asdict
 
 import pytest
 
+from swarmproof.core.details import DETAILS_VARIABLE
 from swarmproof.records.breakdown.table import MAX_ROWS, MAX_STAGES, breakdown_of
 from swarmproof.records.exports import write_tables
 from swarmproof.records.loads.profile import REQUESTS, TASKS, LoadGroup, LoadProfile
 from swarmproof.records.measurements.histogram import NO_TIMES
-from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder
+from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.report.markdown import run_markdown
 from swarmproof.report.topics.breakdown import BRIEF_ROWS, NO_CLASSES, console_tables
@@ -110,6 +111,19 @@ def test_damaged_times_of_the_load_cause_no_endless_work(damage):
 def test_a_single_stage_has_no_rows():
     found = breakdown_of(*played([group("", "10 for 5s")], quick))
     assert (found.stages, list(found.classes), console_tables(found)) == ((), ["User"], [])
+
+
+@pytest.mark.parametrize(("names", "tables"), [(("GET /a", "GET /a"), 1), (("GET /a", "GET /b"), 0)])
+def test_classes_with_their_own_names_are_a_detail(monkeypatch, names, tables):
+    recorder, store = LatencyRecorder(), LatencyStore()
+    for sender, name in zip("AB", names, strict=True):
+        recorder.record(name, 10**9, 10**9, 2 * 10**9, OK, sender=sender)
+        store.evidence.load.classes[sender].count_request(name, OK)
+    store.add(recorder.take())
+    found = breakdown_of(store, LoadInfo())
+    assert len(console_tables(found)) == 1
+    monkeypatch.delenv(DETAILS_VARIABLE)
+    assert len(console_tables(found)) == tables
 
 
 @pytest.mark.usefixtures("without_details")

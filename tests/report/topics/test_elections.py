@@ -11,6 +11,7 @@ from typing import NamedTuple
 import pytest
 
 from swarmproof.commands.runs import report_runs
+from swarmproof.core.details import DETAILS_VARIABLE
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.operations import CONDITION_FAILED, OperationLog
 from swarmproof.records.integrity.file_list import write_file_list
@@ -20,6 +21,7 @@ from swarmproof.records.run.leadership import Leader, append_leader
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.report.contents import read_contents
 from swarmproof.report.elections import measuring
+from swarmproof.report.elections.measuring import Election, Figures, Row
 from swarmproof.report.elections.periods import Until
 from swarmproof.report.markdown import run_markdown
 from swarmproof.report.text.console import render_report
@@ -236,13 +238,36 @@ def test_the_console_has_the_longest_elections_and_the_page_and_json_have_all(tm
     ]
     contents = read_contents(write(tmp_path, requests(300), kills))
     titles = [election_table(election).title for election in contents.elections]
-    assert [lines[0] for lines in election_lines(contents.elections)] == titles[1::2]
+    ((*lines, omitted),) = election_lines(contents.elections)
+    assert (lines[::2], "3 more kills" in omitted) == (titles[1::2], True)
     for text in (render_report(contents.run), run_markdown(contents)):
         assert sum(title in text for title in titles) == BRIEF_ELECTIONS
     page = render_html(contents)
     assert all(title[1:] in page for title in titles)
     report_runs([contents.run.path], Printer(), html=None, as_json=True)
     assert [one["length_s"] for one in json.loads(capsys.readouterr().out)["runs"][0]["elections"]] == lengths_s
+
+
+@pytest.mark.parametrize(
+    ("during", "text"),
+    [
+        (Figures(0, 0, 0, None, None, None, None), "no request was open in that time"),
+        (Figures(1, 1, 0, None, None, None, 9e3), "1 request was open, 1 failed; max 9.00 ms (before: 4.00 ms)"),
+        (
+            Figures(8, 0, 2, 5e3, None, None, 9e3),
+            "0 failed, 2 unknown; p50 5.00 ms, max 9.00 ms (before: 1.00 ms, 4.00",
+        ),
+        (Figures(50, 0, 0, 5e3, 6e3, None, 9e3), "p50 5.00 ms, p90 6.00 ms, max 9.00 ms (before: 1.00 ms, 2.00 ms, 4"),
+        (Figures(500, 0, 0, 5e3, 6e3, 7e3, 9e3), "p50 5.00 ms, p99 7.00 ms, max 9.00 ms (before: 1.00 ms, 3.00 ms, 4"),
+    ],
+)
+def test_an_election_has_two_lines_and_its_table_is_a_detail(monkeypatch, during, text):
+    row = Row("kv get", Figures(900, 0, 0, 1e3, 2e3, 3e3, 4e3), during)
+    election = Election(1, "kill", "n1", 4.0, Until.NEW_LEADER, 0.3, (row,))
+    assert election_lines([election])[0][-1].split()[:3] == ["kv", "get", "900"]
+    monkeypatch.delenv(DETAILS_VARIABLE)
+    ((_, total),) = election_lines([election])
+    assert text in total
 
 
 @pytest.mark.extended

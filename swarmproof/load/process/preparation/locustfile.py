@@ -11,6 +11,7 @@ from locust import events
 from locust.env import Environment
 from locust.runners import WorkerRunner
 
+from swarmproof.core.details import wants_details
 from swarmproof.load.control.environment_state import COMMANDER
 from swarmproof.load.locust_adapter.environment.parts import options_of, runner_of
 from swarmproof.load.locust_adapter.listeners import after_listeners
@@ -46,7 +47,10 @@ def apply_plan_at_init(context: PlanContext, refuse: Callable[[str], None]) -> N
 
 
 def announce_destination(context: PlanContext) -> None:
-    """Say where the load goes before any setup runs, and again if a listener or the start form changes that."""
+    """Say where the load goes before any setup runs, and again if a listener or the start form changes that.
+
+    A list of several of the plan's own targets would repeat the lines of their start, so it is a detail.
+    """
     first: dict[str, str] | None = None
     latest = ""
 
@@ -54,6 +58,9 @@ def announce_destination(context: PlanContext) -> None:
         nonlocal first, latest
         hosts = hosts_by_class(environment)
         first = hosts if first is None else first
+        addresses = set(hosts.values())
+        if len(addresses) > 1 and addresses <= set(context.listed_addresses) and not (latest or wants_details()):
+            return
         if (line := describe_hosts(hosts, context.host_source if hosts == first else "")) != latest:
             announce_host(latest := line)
 
