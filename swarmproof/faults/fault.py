@@ -144,6 +144,9 @@ class Fault:
 
     The engine calls `widen`, `before_injection`, `await_moment`, `inject`, `evidence` (repeatedly) and `follow`. When
     the time is over or one of those has raised, it calls `end` once and `heal_one` for each node.
+
+    A live fault, which somebody asks for by hand, is refused instead if it is known to have touched nothing: if
+    `before_injection`, `why_in_vain` or `await_moment` objects, or if it had no effect and `withdraw` agrees.
     """
 
     #: Its `kind` in plans.
@@ -220,6 +223,10 @@ class Fault:
     def before_injection(self, injection: Injection) -> None:
         """Do slow preparations, which do not count as part of the fault. Errors: NoEffect, TargetError."""
 
+    def why_in_vain(self, injection: Injection) -> str:
+        """Return why a live fault cannot work on these nodes, or "". It must change nothing."""
+        return ""
+
     def await_moment(self, victims: Sequence[Member]) -> str | None:
         """Wait for the right moment to inject. Return None when it has come, or else the reason for giving up."""
         return None
@@ -253,6 +260,10 @@ class Fault:
     def why_unseen(self, injection: Injection) -> str:
         """Return the reason why no effect was seen, or "" if it is not known."""
         return ""
+
+    def withdraw(self, injection: Injection) -> bool:
+        """For a live fault without an effect: if it certainly touched nothing, undo all of it and return True."""
+        return False
 
     def window_s(self, injection: Injection) -> float:
         """Return `effect_within_s` for this injection, for kinds where it depends on the options."""

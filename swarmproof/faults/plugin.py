@@ -88,6 +88,8 @@ _UNSUPPORTED: Final = frozenset(name for name in vars(full.Fault) if not name.st
     "is_spike",
     "runs_command",
     "stops_all_first",
+    "why_in_vain",
+    "withdraw",
 }
 
 

@@ -17,7 +17,7 @@ from swarmproof.core.redaction.sent.folder import SENT_SECRETS
 from swarmproof.core.redaction.shared_logins import collect_logins
 from swarmproof.faults.command_runner import Commands
 from swarmproof.faults.schedule import parse_fault
-from swarmproof.faults.scheduling.engine import FaultEngine
+from swarmproof.faults.scheduling.engine import FaultEngine, FaultRefused
 from swarmproof.faults.scheduling.probe import PROBE_KEY, Probe
 from swarmproof.faults.scheduling.probe_history import SupervisorHistory
 from swarmproof.judge.outages.baseline import Counts
@@ -294,6 +294,8 @@ class Testbed(AbstractContextManager["Testbed"]):
             after = request.get("heal_after")
             words = f"{request.get('kind', '')} {request.get('target', 'leader')} @0s"
             record = self.engine.inject_spec(parse_fault(words + (f" for {after}" if after is not None else "")))
+            if record.is_withdrawn:
+                raise FaultRefused(f"{record.kind} {record.target} was refused: {record.error}")
             return {
                 "took_effect": record.took_effect,
                 "chosen": record.chosen,
@@ -386,7 +388,8 @@ class Testbed(AbstractContextManager["Testbed"]):
         self.say(message)
 
     def _write_fault(self, record: FaultRecord) -> None:
-        self._has_fault_record, self._faults[record.id] = True, record
+        self._has_fault_record |= record.healed_ns is not None  # until then, the engine has it as active
+        self._faults[record.id] = record
         self.last_healed_ns = max(self.last_healed_ns, record.healed_ns or 0)
         self.sampler.note_fault(record)
         with self._records_lock:

@@ -63,6 +63,9 @@ class KillChild(EndsTheProcess):
         running = [member for member in choice.members if member.process.state is State.RUNNING]
         return choice._replace(members=[rng.choice(running or choice.members)], why="an instance chosen at random")
 
+    def why_in_vain(self, injection: Injection) -> str:
+        return "" if self._children(injection) else _no_child(injection)
+
     def inject(self, injection: Injection) -> None:
         (member,) = injection.members
         if member.process.pid is None:
@@ -74,8 +77,11 @@ class KillChild(EndsTheProcess):
             if member.process.kill_child(pid):
                 injection.memory.update(killed=pid, killed_at=time.monotonic())
                 return
-        matching = f" that matches {injection.options[MATCH.name]!r}" if MATCH.name in injection.options else ""
-        raise NoEffect(f"{member.name} has no child process{matching}")
+        raise NoEffect(_no_child(injection))
+
+    def withdraw(self, injection: Injection) -> bool:
+        """The children may have ended by themselves since `why_in_vain` saw them."""
+        return "killed" not in injection.memory
 
     def evidence(self, injection: Injection) -> Sequence[str | None]:
         (member,), pid = injection.members, injection.memory["killed"]
@@ -126,3 +132,8 @@ class KillChild(EndsTheProcess):
         if MATCH.name in injection.options:
             return sorted(one.pid for one in family[1:] if injection.value(MATCH).search(one.command))
         return sorted(one.pid for one in workers_among(family))
+
+
+def _no_child(injection: Injection) -> str:
+    matching = f" that matches {injection.options[MATCH.name]!r}" if MATCH.name in injection.options else ""
+    return f"{injection.members[0].name} has no child process{matching}"

@@ -66,6 +66,14 @@ class _Damage(Fault):
             except NotKept as error:
                 raise NoEffect(str(error)) from error
 
+    def why_in_vain(self, injection: Injection) -> str:
+        try:
+            for member in injection.members:
+                last_written(member, files_of(member, injection))
+        except NoEffect as error:
+            return str(error)
+        return ""
+
     def inject(self, injection: Injection) -> None:
         for member in injection.choice.members:
             files = files_of(member, injection)

@@ -24,6 +24,7 @@ class HttpEffect:
         control.add_rule(injection.owner, links, rule, injection.rng.getrandbits(32))
         injection.in_force_ns = time.monotonic_ns()
         injection.memory[_KEY] = self
+        self._has_ended = False
         self._counts = self._read()
 
     @staticmethod
@@ -35,6 +36,11 @@ class HttpEffect:
         if counts.answered:
             return f"{self.rule.text} answered a request"
         return f"{self.rule.text} replaced a reply" if counts.replaced else None
+
+    def has_selected(self) -> bool:
+        """Whether it has answered a request, or has waited for a reply to replace."""
+        counts = self._read()
+        return bool(counts.selected or counts.answered or counts.replaced)
 
     def why_unseen(self) -> str:
         """Empty if it has acted, or if nothing at all has passed."""
@@ -65,7 +71,10 @@ class HttpEffect:
             self._injection.healing.wait(max(self.rule.retry_after - self._counts.idle_s, 0.0))
 
     def _read(self, *, ends: bool = False) -> HttpCounts:
+        if self._has_ended:  # the proxy has forgotten the rule
+            return self._counts
         self._counts = counts = self._control.count_rule(self._injection.owner, ends=ends)
+        self._has_ended = ends
         self._injection.figures |= {
             records.HTTP_STATUS: self.rule.status,
             records.HTTP_ANSWERED: counts.answered,

@@ -75,6 +75,25 @@ class _LinkFault(_NetworkFault):
         effect = PacketEffect.of(injection)
         return effect.why_unseen() if effect else self._why_unseen_by_proxy(injection)
 
+    def withdraw(self, injection: Injection) -> bool:
+        if effect := PacketEffect.of(injection):
+            return effect.withdraw()
+        if "toxics" not in injection.memory:  # `inject` gave up before it applied any
+            return True
+        if self._may_have_acted(injection):
+            return False
+        injection.required_links().withdraw(injection.owner)
+        if http := HttpEffect.of(injection):
+            http.end()
+        return not self._may_have_acted(injection)  # in its last moment
+
+    @staticmethod
+    def _may_have_acted(injection: Injection) -> bool:
+        """Whether its HTTP rule has selected a request, or anything has happened on a link that has its toxics."""
+        before, now = injection.memory["untouched"], injection.required_links().counters()
+        is_used = any(before[name] != now[name] for name, toxics in injection.memory["toxics"].items() if toxics)
+        return is_used or bool((http := HttpEffect.of(injection)) and http.has_selected())
+
     def window_s(self, injection: Injection) -> float:
         """A program on a packet network may send its heartbeats rarely, or none."""
         if PacketEffect.of(injection):
@@ -119,7 +138,7 @@ class _LinkFault(_NetworkFault):
 
     def _apply(self, injection: Injection, toxics: Mapping[str, Sequence[str]]) -> None:
         link_control = injection.required_links(*toxics or [f"of {names_of(injection.members)}"])
-        injection.memory["toxics"] = toxics
+        injection.memory.update(toxics=toxics, untouched=link_control.counters())
         # Before the counters are read: what is carried between the reading and the cut would count against it.
         link_control.apply(injection.owner, toxics)
         injection.memory["before"] = link_control.counters()
@@ -376,6 +395,12 @@ class Disconnect(_NetworkFault):
     def evidence(self, injection: Injection) -> Sequence[str | None]:
         count = injection.memory["reset"]
         return [f"{count} connections were reset" if count else None]
+
+    def why_unseen(self, injection: Injection) -> str:
+        return "it had no open connection"
+
+    def withdraw(self, injection: Injection) -> bool:
+        return not injection.memory.get("reset")
 
     def healed(self, members: Sequence[Member]) -> str:
         return ""

@@ -97,6 +97,14 @@ class PacketEffect:
         fates = " or ".join(self._missing(counts, name)) or "affected in time"
         return f"no packet was {fates} {where} ({describe(seen)})"
 
+    def withdraw(self) -> bool:
+        """Heal if it has met no packet, and return whether that held to the end. Errors: TargetError."""
+        owner = self._injection.owner
+        if self._network.interruptions(owner) or any(total(self._network.counts(owner).values())):
+            return False
+        self.end()
+        return not any(self._injection.figures.get(f"packets_{fate}") for fate in PacketCounts._fields)
+
     def end(self) -> None:
         """Heal, and record the final counts. Errors: TargetError."""
         for event in self._network.interruptions(self._injection.owner):

@@ -11,6 +11,7 @@ from swarmproof.faults.options import Option, read_yes
 from swarmproof.faults.recipes import ALL_DOWN, MAJORITY_DOWN, Hold, Recipe
 from swarmproof.records.periods import parse_duration_s, show_s
 from swarmproof.targets.base import Member
+from swarmproof.targets.runtime.node import Delivery
 from swarmproof.targets.runtime.process import KILL_WITHIN_S, State
 
 MAX_PAUSE_DELAY_S = 2.0
@@ -42,8 +43,19 @@ def signal_for(injection: Injection, member: Member) -> signal.Signals:
     return injection.value(SIGNAL) if SIGNAL.name in injection.options else member.process.end_signal
 
 
+def why_ignored(injection: Injection, member: Member) -> str:
+    """Return a sentence if the member's main process ignores the signal, and otherwise ""."""
+    number = signal_for(injection, member)
+    is_ignored = member.process.delivery_of(number) is Delivery.IGNORED
+    return f"the main process of {member.name} ignores {number.name}" if is_ignored else ""
+
+
 class Signal(Fault):
     """Shared by the kinds that send a signal, which only reaches the processes of the target's own command."""
+
+    def why_in_vain(self, injection: Injection) -> str:
+        """No program can pass on SIGKILL or SIGSTOP. The kinds that send other signals override this."""
+        return Signal.why_unseen(self, injection)
 
     def why_unseen(self, injection: Injection) -> str:
         if not any(map(survives, injection.choice.members)):
@@ -129,6 +141,12 @@ class Term(EndsTheProcess):
     effect_within_s = 10.0  # a graceful end is allowed to take its time
     is_gradual = True
     is_shutdown = True
+
+    def why_in_vain(self, injection: Injection) -> str:
+        """A process that ignores the signal may still exit with its children, or be killed after a grace period."""
+        members = [member for member in injection.members if not member.stop_grace_s]
+        alone = (member for member in members if injection.value(MAIN_ONLY) or not member.process.family()[1:])
+        return "; ".join(filter(None, (why_ignored(injection, member) for member in alone)))
 
     def inject(self, injection: Injection) -> None:
         if not injection.options:

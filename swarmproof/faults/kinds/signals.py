@@ -14,7 +14,7 @@ from typing import ClassVar
 from swarmproof.faults.fault import Fault, Injection, NoEffect, Unreached, names_of, not_running
 from swarmproof.faults.kinds.deploy_options import DEPLOY_OPTIONS, ROLLBACK_AFTER
 from swarmproof.faults.kinds.deployment import Deployment
-from swarmproof.faults.kinds.processes import EXIT_WITHIN, SIGNAL, EndsTheProcess, signal_for
+from swarmproof.faults.kinds.processes import EXIT_WITHIN, SIGNAL, EndsTheProcess, signal_for, why_ignored
 from swarmproof.faults.kinds.sequences import BACK_WITHIN_S, wait_until_back
 from swarmproof.faults.kinds.servers import programs
 from swarmproof.faults.kinds.survivors import survives
@@ -47,15 +47,19 @@ class _ToMainProcess(EndsTheProcess):
     is_instant = True
     dates_from_injection = True
 
+    def why_in_vain(self, injection: Injection) -> str:
+        members = (member for member in injection.members if not self._kills_later(injection, member))
+        return "; ".join(filter(None, (why_ignored(injection, member) for member in members)))
+
     def why_unseen(self, injection: Injection) -> str:
         return injection.memory.get("undelivered") or super().why_unseen(injection)
 
     def _send(self, injection: Injection, member: Member) -> None:
         number = signal_for(injection, member)
         # Asked first, because a handler may ignore the signal from then on.
-        if member.process.delivery_of(number) is Delivery.IGNORED:
+        if ignored := why_ignored(injection, member):
             if not self._kills_later(injection, member):
-                raise NoEffect(f"the main process of {member.name} ignores {number.name}")
+                raise NoEffect(ignored)
             injection.memory.setdefault("ignoring", set()).add(member)
         injection.memory.setdefault("wrapped", {})[member] = _wrapped_servers(member)
         injection.may_exit.add(member)

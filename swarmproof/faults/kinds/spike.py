@@ -69,6 +69,12 @@ class Spike(Fault):
     def evidence(self, injection: Injection) -> Sequence[str | None]:
         return [f"{injection.value(FACTOR)} times the load was asked for"]
 
+    def withdraw(self, injection: Injection) -> bool:
+        files = SpikeFiles(_run_of(injection))
+        if is_refused := bool(files.reply_to(injection.owner).refusal):
+            files.withdraw()
+        return is_refused
+
     def end(self, injection: Injection) -> str:
         files, latest_s = SpikeFiles(_run_of(injection)), time.monotonic() + 2 * _ANSWER_WITHIN_S
         files.withdraw()

@@ -48,8 +48,11 @@ class ActiveFault:
         probe: Probe | None,
         write: Callable[[FaultRecord], None],
         say: Callable[[str], None],
+        is_live: bool = False,
     ) -> None:
         self.record = record
+        self._is_live = is_live
+        self._is_recorded = False
         record.is_deadly, record.only_slows = fault.is_deadly, fault.only_slows
         record.declared_traits, record.declared_wording = traits_of(fault), fault.wording
         settings = (word for toxic in injection.toxics for word in toxic.split())  # as in the plan: up:latency=5ms
@@ -94,6 +97,8 @@ class ActiveFault:
         observer: threading.Thread | None = None
         try:
             self._inject()
+            if self.record.is_withdrawn:
+                return
             timed = self.silences and self.fault.has_one_outage
             if self.record.took_effect and self.choice.cluster is not None and timed:
                 observer = threading.Thread(target=self._observe_outage, args=(self.choice.cluster,), daemon=True)
@@ -107,17 +112,24 @@ class ActiveFault:
             self.record.error = _message(self.record.kind, error)
             self._say(f"{self._describe()}: {self.record.error}")
         finally:
-            self.effect_seen.set()
             try:
-                self._heal()
-                if observer is not None:
-                    join(observer)
-                self.record.after = self.record.after or cluster_state(self.choice.cluster)
-                self._write()
+                if not self.record.is_withdrawn:
+                    self._finish(observer)
+                elif self._is_recorded:
+                    self._write()
             except OSError as error:  # a full disk: the fault is healed, its record is not complete
                 self._say(f"the record of {self._describe()} could not be written: {error.strerror or error}")
             finally:
                 self.done.set()  # somebody waits for it
+                self.effect_seen.set()
+
+    def _finish(self, observer: threading.Thread | None) -> None:
+        self.effect_seen.set()
+        self._heal()
+        if observer is not None:
+            join(observer)
+        self.record.after = self.record.after or cluster_state(self.choice.cluster)
+        self._write()
 
     @property
     def silences(self) -> bool:
@@ -160,10 +172,10 @@ class ActiveFault:
         record, members = self.record, self.choice.members
         record.chosen_names = [member.name for member in members] or [record.target]
         record.chosen = ", ".join(record.chosen_names)
-        self.fault.before_injection(self._injection)
-        record.deploy = self._injection.deploy
-        missed = self.fault.await_moment(members)
-        if missed:
+        if missed := self._prepare():
+            if self._is_live:
+                self._refuse(missed)
+                return
             record.error = missed
             self._write()
             self._say(f"{record.kind} {record.chosen}: {missed}")
@@ -179,8 +191,41 @@ class ActiveFault:
             record.before["hides_commits"] = True
         self._date(time.monotonic_ns())
         self._write()  # known before it happens: a harness that dies now leaves a trace
-        self.fault.inject(self._injection)
+        try:
+            self.fault.inject(self._injection)
+        except NoEffect as error:
+            if not self._withdraws(str(error)):
+                raise
+            return
         self._date(self._injection.postponed_to_ns or record.requested_ns)
+        self._await_effect()
+
+    def _prepare(self) -> str | None:
+        """Do what precedes the injection, and return why that cannot follow, if so."""
+        try:
+            self.fault.before_injection(self._injection)
+        except NoEffect as error:
+            if not self._is_live:
+                raise
+            return str(error) or "it cannot be injected here"
+        self.record.deploy = self._injection.deploy
+        in_vain = self.fault.why_in_vain(self._injection) if self._is_live else ""
+        return in_vain or self.fault.await_moment(self.choice.members)
+
+    def _withdraws(self, reason: str) -> bool:
+        """Refuse a live fault that had no effect, if it is known to have touched nothing."""
+        if self._is_live and self.fault.withdraw(self._injection):
+            self._injection.may_exit.clear()
+            if not self._injection.exited:  # an exit was attributed to it, and so is not recorded anywhere else
+                self._refuse(reason)
+        return self.record.is_withdrawn
+
+    def _refuse(self, reason: str) -> None:
+        self.record.error, self.record.is_withdrawn = reason, True
+        self._say(f"{self._describe()} was refused: {reason}")
+
+    def _await_effect(self) -> None:
+        record = self.record
         lag_s = max((member.observation_lag_s for member in self.choice.members), default=0.0)
         exit_lag_s = lag_s if self.fault.is_deadly else 0.0
         window_s = self.fault.window_s(self._injection) + exit_lag_s
@@ -210,6 +255,8 @@ class ActiveFault:
             record.error = f"no effect was seen on {self.fault.unseen(self._injection, seen)} within {window_s:g} s"
             if why := self.fault.why_unseen(self._injection):
                 record.error += f": {why}"
+            if self._withdraws(record.error):
+                return
         self._write()
         what = record.observed if record.took_effect else record.error
         self._say(f"{self._describe()}: {what}")
@@ -387,6 +434,7 @@ class ActiveFault:
 
     def _write(self) -> None:
         with self._lock:
+            self._is_recorded = True
             self._write_record(self.record)
 
 

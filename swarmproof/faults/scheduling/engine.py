@@ -57,7 +57,7 @@ LOAD_IS_OVER = "the load is over: faults cannot be injected during the final rea
 
 
 class FaultRefused(ValueError):
-    """A live request that is not injected, and leaves no record; the text is one sentence."""
+    """A live request that is not injected, and does not count as a fault; the text is one sentence."""
 
 
 class FaultProgress(NamedTuple):
@@ -134,7 +134,7 @@ class FaultEngine:
         """As `inject`, with options and toxics.
 
         Errors, all without a record: FaultMistake and NoSuchTarget when it can never be done here, FaultRefused when
-        it cannot be done now.
+        it cannot be done now. If only the fault itself could find that out, its record `is_withdrawn`.
         """
         check_spec(spec)
         refuse_command(spec.kind, spec.options)
@@ -172,7 +172,7 @@ class FaultEngine:
             active.heal_now()
         for active in healed:
             active.done.wait()
-        return [active.record.chosen for active in healed]
+        return [active.record.chosen for active in healed if not active.record.is_withdrawn]
 
     def begin_healing(self) -> None:
         """The load is over: inject nothing more, and heal all faults in the background. Idempotent."""
@@ -215,11 +215,12 @@ class FaultEngine:
         with self._lock:
             unhealed = [active for active in self._active if not (active.record.healed_ns or active.done.is_set())]
             is_held = {active.record.id: active.is_held for active in unhealed}
+            started = [(record, spec) for record, spec in self._started if not record.is_withdrawn]
             return FaultProgress(
                 list(self._pending.values()),
-                [(record, spec) for record, spec in self._started if is_held.get(record.id) is False],
-                [record for record, _ in self._started if is_held.get(record.id)],
-                [record for record, _ in self._started if record.id not in is_held],
+                [(record, spec) for record, spec in started if is_held.get(record.id) is False],
+                [record for record, _ in started if is_held.get(record.id)],
+                [record for record, _ in started if record.id not in is_held],
             )
 
     def explains_death(self, child: Node) -> bool:
@@ -317,7 +318,7 @@ class FaultEngine:
                     record.why = choice.why + (f"; {met}" if met else "")
                     if reasons:
                         record.why += f"; waited {show_s(time.monotonic() - began)} because {', then '.join(reasons)}"
-                    return self._start(record, spec, choice, rng, self._fault_for(spec))
+                    return self._start(record, spec, choice, rng, self._fault_for(spec), is_live=is_live)
             if refused or (is_over and not reason):
                 record.error = refused or LOAD_IS_OVER
                 return None
@@ -387,7 +388,14 @@ class FaultEngine:
         return f"{', '.join(waiting_for)} had not recovered yet" if waiting_for else ""
 
     def _start(
-        self, record: FaultRecord, spec: FaultSpec, choice: Choice, rng: random.Random, fault: Fault
+        self,
+        record: FaultRecord,
+        spec: FaultSpec,
+        choice: Choice,
+        rng: random.Random,
+        fault: Fault,
+        *,
+        is_live: bool = False,
     ) -> ActiveFault:
         injection = Injection(
             record.id,
@@ -411,6 +419,7 @@ class FaultEngine:
             probe=self._probes.get(choice.cluster.name) if choice.cluster is not None else None,
             write=self._write,
             say=self._say_when,
+            is_live=is_live,
         )
         with self._lock:
             self._active.append(active)

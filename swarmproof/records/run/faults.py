@@ -53,6 +53,7 @@ _OPTIONAL: Final = (
     "heal_began_ns",
     "is_mark",
     "originals",
+    "is_withdrawn",
 )
 
 
@@ -132,6 +133,8 @@ class FaultRecord:
     is_mark: bool = False
     #: For each data folder that the run did not create and that it may have damaged, the path of an earlier copy.
     originals: dict[str, str] = field(default_factory=dict)
+    #: It is no fault of the run: a mark that was taken back, or a live fault that is known to have touched nothing.
+    is_withdrawn: bool = False
 
     @property
     def traits(self) -> FaultTraits:
@@ -276,6 +279,11 @@ def read_faults(run: RunDirectory) -> list[FaultRecord]:
 
 def read_faults_and_spikes(run: RunDirectory) -> list[FaultRecord]:
     """As `read_faults`, with the scheduled spikes that were stored when the run was judged."""
+    return [record for record in read_with_withdrawn(run) if not record.is_withdrawn]
+
+
+def read_with_withdrawn(run: RunDirectory) -> list[FaultRecord]:
+    """As `read_faults_and_spikes`, with the records that are withdrawn."""
     latest = {record.id: record for record in parsed_lines(run, run.file(FAULTS_JSONL), _record_in)}
     _complete(run, [record for record in latest.values() if record.chosen])
     return sorted(latest.values(), key=lambda record: (record.requested_ns, record.id))
@@ -313,7 +321,9 @@ def _record_in(line: str) -> FaultRecord | None:
         all(isinstance(text, str) for text in (*texts, record.seen_first, record.seen_later, record.label))
         and all(isinstance(time, int) for time in times if time is not None)
         and all(isinstance(names, list) and all(isinstance(name, str) for name in names) for names in lists)
-        and all(isinstance(flag, bool) for flag in (*flags, record.is_scheduled_load, record.is_mark))
+        and all(
+            isinstance(flag, bool) for flag in (*flags, record.is_scheduled_load, record.is_mark, record.is_withdrawn)
+        )
         and all(isinstance(table, dict) for table in tables)
         and all(isinstance(number, int | float) for number in numbers if number is not None)
     )

@@ -151,7 +151,7 @@ class Sampler:
                 faults[fault.id] = fault
         known_ns = min(now_ns, SENT_SECRETS.known_until_ns())
         for fault in list(faults.values()):
-            if known_ns > (_end_ns(fault) or now_ns) + AFTER_HEAL_NS:
+            if fault.is_withdrawn or known_ns > (_end_ns(fault) or now_ns) + AFTER_HEAL_NS:
                 del faults[fault.id]
             write_excerpts(run, fault.id, [service.excerpt(fault, now_ns) for service in self._services.values()])
 

@@ -96,6 +96,9 @@ class CpuLimit(Fault):
     def why_unseen(self, injection: Injection) -> str:
         return f"it never needed more than {injection.value(CPUS):g} cores; use fewer cpus, or more load"
 
+    def withdraw(self, injection: Injection) -> bool:
+        return not injection.memory.get("limited")
+
     def end(self, injection: Injection) -> str:
         with self._lock, ExitStack() as updates:  # all of them, even if one fails
             for container in injection.memory.pop("limited", ()):

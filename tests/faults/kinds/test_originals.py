@@ -68,7 +68,7 @@ def strike(guard, run, harness, tmp_path, monkeypatch):
             seen = harness(target)
             record = seen.engine.inject_spec(parse_fault(f"{kind} app @0s for 0.05s"))
             wait_until(lambda: not seen.engine.active(), "the end of the fault")
-            return seen.last(record.id), target.members[0].process.starts
+            return record, target.members[0].process.starts
         finally:
             target.stop()
 
@@ -108,7 +108,7 @@ def test_a_node_keeps_the_log_that_it_has_repaired(db, strike) -> None:
 def test_without_room_for_the_copy_the_node_is_not_even_killed(db, run, strike, monkeypatch) -> None:
     monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=100))
     record, starts = strike("bit-flip")
-    assert (record.took_effect, starts, contents(db), run.originals) == (False, 1, FILES, [])
+    assert (record.is_withdrawn, starts, contents(db), run.originals) == (True, 1, FILES, [])
 
 
 @pytest.mark.parametrize(
@@ -120,7 +120,7 @@ def test_a_copy_that_fails_refuses_the_fault(kind, disk, *, db, run, strike, mon
 
     monkeypatch.setattr(shutil, "copy2", fail)
     record, _ = strike(kind, disk=disk)
-    assert (record.took_effect, contents(db), run.originals) == (False, FILES, [])
+    assert (record.took_effect, record.is_withdrawn, contents(db), run.originals) == (False, False, FILES, [])
     assert "no copy of it could be kept" in record.error
 
 

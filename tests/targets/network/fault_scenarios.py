@@ -56,6 +56,7 @@ def observe(engine, hub, sockets, text):
         "leaked_after_effect": leaked_ns > (record.effect_ns or 0),
         "after": sweep(),
         "took_effect": record.took_effect,
+        "is_withdrawn": record.is_withdrawn,
         "chosen": record.chosen,
         **record.figures,
     }

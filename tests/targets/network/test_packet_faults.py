@@ -43,7 +43,7 @@ def test_faults_affect_exactly_their_routes_and_count_every_packet(tmp_path):
     output = subprocess.check_output(command, env=env, cwd=Path(__file__).parents[3], text=True, timeout=150)
     print(output)
     seen = json.loads(output.splitlines()[-1].replace("db-", ""))
-    assert not seen[IDLE]["took_effect"]
+    assert (seen[IDLE]["took_effect"], seen[IDLE]["is_withdrawn"], seen[IDLE]["after"]) == (False, True, [])
     for text, (fate, routes) in EXPECTED.items():
         one = seen[text]
         assert "cut_links" in text or not one["leaked_after_effect"], text
