@@ -7,6 +7,7 @@ import typer
 
 from swarmproof.commands.options import RUNS, say
 lazy from swarmproof.core.portable import system
+lazy from swarmproof.core.redaction import redact
 lazy from swarmproof.records.marks import (
     MARKS_JSONL,
     MarkError,
@@ -14,7 +15,9 @@ lazy from swarmproof.records.marks import (
     finished_load,
     is_loading,
     length_s,
+    live_marks,
     mark_now,
+    take_back,
 )
 lazy from swarmproof.records.moments import seconds_into_load
 lazy from swarmproof.records.periods import parse_duration_s
@@ -36,6 +39,10 @@ def mark(
             "--at", metavar="TIME", help="For a finished run: seconds since the start of the load, or a clock time."
         ),
     ] = None,
+    *,
+    is_taken_back: Annotated[
+        bool, typer.Option("--take-back", help="Take back the newest mark of this name, while the load is running.")
+    ] = False,
 ) -> None:
     """Record somebody else's fault, such as a failover by hand, so that the recovery from it is judged.
 
@@ -45,8 +52,12 @@ def mark(
         for_s = 0.0 if length is None else parse_duration_s(length)
     except ValueError as error:
         raise MarkError(f"--for: {error}") from None
+    if is_taken_back and (at is not None or length is not None):
+        raise MarkError(f"--take-back takes no --at or --for; to remove a later mark, delete its line in {MARKS_JSONL}")
     try:
-        if at is None:
+        if is_taken_back:
+            _take_back(_running(run), name)
+        elif at is None:
             _mark_now(_running(run), name, for_s)
         elif run is None:
             raise MarkError("--at adds a mark to a finished run; name that with --run, such as --run runs/latest")
@@ -70,6 +81,13 @@ def _running(path: Path | None) -> RunDirectory:
 def _mark_now(run: RunDirectory, name: str, for_s: float) -> None:
     record = mark_now(run, name, for_s)
     say(f'marked "{record.target}" at {record.elapsed_s:.1f} s of {run.path}')
+
+
+def _take_back(run: RunDirectory, name: str) -> None:
+    if not (named := [mark for mark in live_marks(run) if mark.target == redact(name.strip())]):
+        raise MarkError(f'{run.path} has no mark "{name}"')
+    record = take_back(run, named[-1].id)
+    say(f'took back "{record.target}" at {record.elapsed_s:.1f} s of {run.path}')
 
 
 def _add_later(run: RunDirectory, name: str, at: str, for_s: float) -> None:

@@ -1,6 +1,7 @@
 """Marks: the faults that somebody else caused, and that the user has told the run about.
 
 A mark is a `FaultRecord`. One that is made during the load goes straight into faults.jsonl, so it needs no supervisor.
+Taking it back adds a line there. A release that does not know `is_withdrawn` still reads that line as the mark.
 One that is added to a finished run goes into marks.jsonl, which is no record of the run, and which the user may edit:
 
     {"name": "failover", "at_s": 15.0, "for_s": 0.0}
@@ -16,7 +17,7 @@ from typing import Final
 from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S, to_ns
 from swarmproof.records.run.fault_traits import LATER_MARK, MARK
-from swarmproof.records.run.faults import FaultRecord, append_fault, read_faults
+from swarmproof.records.run.faults import FaultRecord, append_fault, read_with_withdrawn
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.progress import read_totals
 from swarmproof.records.run.run_info import read_run_info
@@ -61,20 +62,42 @@ def mark_now(run: RunDirectory, name: str, for_s: float = 0.0) -> FaultRecord:
     """Record a mark in a run whose load is running. Errors: RunDirectoryError, OSError."""
     now_ns, name = time.monotonic_ns(), _checked_name(name)
     with locked(run.path):  # for the number
-        load, marks = read_run_info(run).load, live_marks(run)
-        if load.start_ns is None or load.end_ns is not None:
-            raise MarkError(f"no load is running in {run.path}")
-        _check_count(len(marks))
-        record = _record(_FIRST_ID + len(marks), name, load.start_ns, now_ns, now_ns + to_ns(for_s))
-        append_fault(run, record)
-        if len(live_marks(run)) == len(marks):  # appending never raises
-            raise MarkError(f"cannot write the mark into {run.path}")
-    return record
+        start_ns, count = _start_of_running_load(run), len(marks_ever_made(run))
+        _check_count(count)
+        return _store(run, _record(_FIRST_ID + count, name, start_ns, now_ns, now_ns + to_ns(for_s)))
+
+
+def take_back(run: RunDirectory, number: int) -> FaultRecord:
+    """Withdraw the mark with this id, while the load is running. Errors: RunDirectoryError, OSError."""
+    with locked(run.path):
+        _start_of_running_load(run)
+        if (mark := next((mark for mark in marks_ever_made(run) if mark.id == number), None)) is None:
+            raise MarkError("this test has no such mark")
+        return mark if mark.is_withdrawn else _store(run, replace(mark, is_withdrawn=True))
+
+
+def _start_of_running_load(run: RunDirectory) -> int:
+    load = read_run_info(run).load
+    if load.start_ns is None or load.end_ns is not None:
+        raise MarkError(f"no load is running in {run.path}")
+    return load.start_ns
+
+
+def _store(run: RunDirectory, mark: FaultRecord) -> FaultRecord:
+    append_fault(run, mark)  # it never raises
+    if (mark.id, mark.is_withdrawn) not in ((one.id, one.is_withdrawn) for one in marks_ever_made(run)):
+        raise MarkError(f"cannot write the mark into {run.path}")
+    return mark
+
+
+def marks_ever_made(run: RunDirectory) -> list[FaultRecord]:
+    """Return the marks that were made during the load, including those that were taken back. Errors: OSError."""
+    return [fault for fault in read_with_withdrawn(run) if fault.is_mark]
 
 
 def live_marks(run: RunDirectory) -> list[FaultRecord]:
-    """Return the marks that were made during the load. Errors: OSError."""
-    return [fault for fault in read_faults(run) if fault.is_mark]
+    """Return the marks that were made during the load, and still stand. Errors: OSError."""
+    return [mark for mark in marks_ever_made(run) if not mark.is_withdrawn]
 
 
 def as_of_now(faults: Iterable[FaultRecord]) -> list[FaultRecord]:

@@ -6,7 +6,17 @@ from datetime import UTC, datetime
 
 import pytest
 
-from swarmproof.records.marks import MARKS_JSONL, MarkError, add_later, as_of_now, is_loading, later_marks, mark_now
+from swarmproof.records.marks import (
+    MARKS_JSONL,
+    MarkError,
+    add_later,
+    as_of_now,
+    is_loading,
+    later_marks,
+    mark_now,
+    marks_ever_made,
+    take_back,
+)
 from swarmproof.records.moments import seconds_into_load
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run.load_info import LoadInfo
@@ -109,3 +119,18 @@ def test_a_damaged_line_is_not_ignored(finished, line):
     finished.file(MARKS_JSONL).write_text(line)
     with pytest.raises(MarkError, match="line 1"):
         later_marks(finished)
+
+
+def test_a_mark_is_taken_back_only_during_the_load_and_keeps_its_number(tmp_path):
+    start_ns = time.monotonic_ns()
+    run = run_with(tmp_path, start_ns=start_ns)
+    first, second = mark_now(run, "early"), mark_now(run, "failover")
+    assert take_back(run, first.id) == take_back(run, first.id)
+    third = mark_now(run, "deploy")
+    assert [mark.id for mark in read_faults(run)] == [second.id, third.id]
+    assert [mark.is_withdrawn for mark in marks_ever_made(run)] == [True, False, False]
+    with pytest.raises(MarkError, match="no such mark"):
+        take_back(run, 1)
+    run_with(tmp_path, start_ns=start_ns, end_ns=time.monotonic_ns())
+    with pytest.raises(MarkError, match="no load"):
+        take_back(run, second.id)

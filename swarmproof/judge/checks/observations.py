@@ -16,6 +16,7 @@ from swarmproof.judge.checks.availability.open_breakers import open_at_the_end
 from swarmproof.judge.checks.availability.unproven_requests import unanswered
 from swarmproof.judge.checks.performance.default_limit.advice import routes_of, tolerating_options
 from swarmproof.judge.checks.performance.thresholds import limited_failures
+from swarmproof.judge.checks.withdrawn_marks import of_withdrawn_marks
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.holding import only_holds
 from swarmproof.judge.kinds import FAILED_REQUESTS, OVERLOAD, UNUSED_TOLERANCE
@@ -53,6 +54,7 @@ def assess(case: Case) -> Assessment | None:
     observations = (*(one for one in case.observations if one.kind not in services.KINDS), *failed_requests(case))
     observations += (*(unanswered(case, case.latency) if case.latency else ()), *_unused_tolerances(case))
     observations += tuple(open_at_the_end(case, case.latency)) if case.latency else ()
+    observations += tuple(of_withdrawn_marks(case))
     if not observations:
         return None
     examined = Examined(sum(one.count for one in observations), "observations")

@@ -531,6 +531,13 @@ KINDS: Final[dict[str, Kind]] = {
         "A threshold passed that this run could not have missed, or only by counting untimed events",
         effect=NOTED,
     ),
+    kinds.WITHDRAWN_MARK: Kind(TEST, "A mark was taken back", effect=NOTED),
+    kinds.WITHDRAWN_FAILURE: Kind(
+        TEST,
+        "The run would fail a check with a mark that was taken back",
+        effect=UNKNOWN,
+        remedy="run the test again, and mark only the faults that happen",
+    ),
     kinds.UNUSED_TOLERANCE: Kind(
         TEST, "A tolerance names a request or service that the run did not have", effect=NOTED
     ),

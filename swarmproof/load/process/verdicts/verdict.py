@@ -20,7 +20,7 @@ from swarmproof.load.process.verdicts.locust_exit import locust_exit
 from swarmproof.load.script.script_exit import exit_status
 from swarmproof.load.tracking.internal_errors import internal_errors
 from swarmproof.records.junit_file import WorstTest, mark_unfinished, request_junit_file
-from swarmproof.records.marks import live_marks
+from swarmproof.records.marks import marks_ever_made
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.load_info import LoadInfo, process_exit_code
 from swarmproof.records.run.run_info import update_load_info
@@ -70,9 +70,9 @@ class Verdicts:
         return self._was_due_at_begin or self._has_marks()
 
     def _has_marks(self) -> bool:
-        """Whoever marks a fault asks for a verdict, even on what began as a load test."""
+        """Whoever marks a fault asks for a verdict, even on what began as a load test, and cannot take that back."""
         with suppress(OSError):
-            return bool(self._run and not is_planned(self._environment.parsed_options) and live_marks(self._run))
+            return bool(self._run and not is_planned(self._environment.parsed_options) and marks_ever_made(self._run))
         return False
 
     def _is_needed(self) -> bool:
