@@ -25,8 +25,8 @@ STAGES: Final = ("early", "late")
 EDIT: Final = "POST /swarm"
 #: The routes of Locust's own reports begin with these.
 REPORTS: Final = ("/stats/", "/exceptions")
-#: These need a finished test, and --csv-full-history.
-UNAVAILABLE: Final = ("/swarmproof/report", "/stats/requests_full_history/csv")
+#: It needs --csv-full-history.
+UNAVAILABLE: Final = ("/stats/requests_full_history/csv",)
 _LOCUSTFILE: Final = Path(__file__).with_name("locustfile.py")
 _PLAN: Final = f'[[target]]\nkind = "raft"\nnodes = 1\n[load]\nlocustfile = "{_LOCUSTFILE}"\n'
 _THRESHOLDS: Final = ("--threshold", "p99<1s", "--threshold", "fail_ratio<5%")

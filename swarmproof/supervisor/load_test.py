@@ -195,8 +195,6 @@ class LoadTest:
         fleet = self._fleet
         fleet.start()
         preload_conclusion(lambda: not (fleet.finished.is_set() or read_run_info(self._run).load.start_ns))
-        if fleet.web_address:
-            self._printer.say(f"web UI at {fleet.web_address}; start the load there, and press Ctrl-C here to exit")
         printer = Printer(quiet=True) if self._request.only_summary else self._printer
         clusters, active = self.testbed.clusters, self.testbed.engine.active
         upcoming = [(fault.due_s, fault.spec.what) for fault in self._schedule]

@@ -11,6 +11,7 @@ from typing import Any, Final
 from swarmproof.core.exit_codes import EXIT_HARNESS, worst
 from swarmproof.faults.schedule import ScheduledFault, build_schedule
 from swarmproof.faults.scheduling.announcement import announce
+from swarmproof.load.startup.bind_hosts import from_here
 from swarmproof.records.junit_file import WorstTest
 from swarmproof.records.run.run_info import RunInfo, read_run_info
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
@@ -18,6 +19,7 @@ from swarmproof.supervisor.load_test import LOOK_AGAIN_S, LoadTest
 from swarmproof.supervisor.performance_report import print_f00d_report
 from swarmproof.supervisor.plan.schema import Plan
 from swarmproof.supervisor.run_facts import facts_at_start
+from swarmproof.targets.runtime.sockets.loopback import accepts
 
 #: Locust writes a line of progress every second during a test. After this long without one, the test has ended.
 SILENT_S: Final = 15.0
@@ -35,6 +37,7 @@ class WebLoadTest(LoadTest):
     def __init__(self, *arguments: Any, **named: Any) -> None:
         super().__init__(*arguments, **named)
         self._lock = threading.Lock()
+        self._is_announced = False
         self._worst = WorstTest()
         self._reported: RunDirectory | None = None
         self._judged = threading.Event()  # while it is set, only `next_run` changes the test's state
@@ -63,6 +66,7 @@ class WebLoadTest(LoadTest):
     def await_load(self) -> bool:
         """Wait until the user starts a test, and return False if Locust exits first."""
         while self._locust_is_running():
+            self._announce_web_ui()
             if self._judged.is_set():
                 self.print_f00d_report()
             elif self.look_for_load():
@@ -72,6 +76,13 @@ class WebLoadTest(LoadTest):
         if not self.testbed.progress and self._worst.run is None:
             self._fail_without_load()
         return False
+
+    def _announce_web_ui(self) -> None:
+        """Print its address once, as soon as a browser could open it."""
+        launch, address = self._request.launch, self._fleet.web_address
+        if not self._is_announced and accepts(from_here(launch.web_host), self._request.resolved.web_port):
+            self._is_announced = True
+            self._printer.say(f"web UI at {address}; start the load there, and press Ctrl-C here to exit")
 
     def follow_load(self) -> None:
         """Show the progress until the test has ended, and then give its verdict at once."""

@@ -41,7 +41,8 @@ function buttons() {
       : !idle && (button.dataset.action !== "partition" || s.links));
     button.setAttribute("aria-disabled", String(!able));
   }
-  $("mark").setAttribute("aria-disabled", String(isLost() || idle));
+  for (const button of [$("mark"), $("take-back")]) button.setAttribute("aria-disabled", String(isLost() || idle));
+  offerMarks();
   if (data.nodes.length) $("act").hidden = $("nodes").closest("section").hidden = false;
   for (const select of [$("target"), $("heal-after")]) select.disabled = isLost() || !s.available || idle;
 }
@@ -134,11 +135,23 @@ $("more-faults").addEventListener("click", ({ target }) => {
 });
 $("act").addEventListener("submit", (event) => event.preventDefault());
 
-// A mark changes nothing and its time matters, so it needs no confirmation.
+// A mark changes nothing, can be taken back, and its time matters, so it needs no confirmation.
 $("marking").addEventListener("submit", (event) => {
   event.preventDefault();
   askToAct({ action: "mark", name: $("mark-name").value, for: $("mark-for").value.trim() });
 });
+
+// The newest comes first, and is chosen.
+function offerMarks() {
+  const marks = data.is_loading ? data.faults.filter((fault) => fault.is_mark).reverse() : [], select = $("marks");
+  const key = `${data.run} ${marks.map(({ id }) => id)}`;
+  $("taking-back").hidden = !marks.length;
+  if (select.dataset.key === key) return;
+  select.dataset.key = key;
+  select.replaceChildren(...marks.map(({ id, target, at }) => element("option", { value: id }, `${target} at ${at.toFixed(1)} s`)));
+}
+
+$("take-back").addEventListener("click", () => askToAct({ action: "take-back", mark: Number($("marks").value) }));
 
 // ---- Stop and the next test ---------------------------------------------------------------------------------------
 

@@ -73,7 +73,7 @@ function tables() {
     [...data.faults].reverse().map((fault) => [`${fault.at.toFixed(1)}\u00a0s`, fault.kind, fault.target,
       fault.pending ? "in progress" : fault.took_effect ? fault.seen : `did not take effect: ${fault.error || fault.seen}`,
       seconds(fault.figures.recovery_s), seconds(fault.figures.detection_s, fault.bounds.detection_s), seconds(fault.figures.new_leader_s), seconds(fault.figures.first_ack_s),
-      seconds(fault.figures.back_to_baseline_s, fault.bounds.back_to_baseline_s), seconds(fault.figures.healed_s) || (fault.took_effect ? "not yet" : "")]), "no fault injected yet");
+      seconds(fault.figures.back_to_baseline_s, fault.bounds.back_to_baseline_s), fault.took_effect && fault.until === null ? "not yet" : seconds(fault.figures.healed_s)]), "no fault injected yet");
   table("failures", ["Count", "Operation", "Reason"], data.failures.map(([number, operation, text]) => [grouped(number), operation, text]),
     data.is_counting_failures ? "counting …" : "no failures");
   const apart = data.standing.checks.filter(([, says]) => says === "not applicable").map(([name]) => name);

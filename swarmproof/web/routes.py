@@ -12,7 +12,6 @@ from importlib import import_module, resources
 from typing import Any, Final
 
 from flask import Blueprint, Response, has_request_context, jsonify, request
-from gevent.lock import BoundedSemaphore
 from locust.env import Environment
 from locust.html import DEFAULT_BUILD_PATH
 from locust.runners import Runner
@@ -30,23 +29,22 @@ from swarmproof.load.options.own import is_planned
 from swarmproof.load.web_guard.login import is_let_in
 from swarmproof.records.derived.reach import FaultReach
 from swarmproof.records.examples.logs import read_example_logs
-from swarmproof.records.marks import MarkError, mark_now
-from swarmproof.records.periods import parse_duration_s
 from swarmproof.records.plain_text import write_csv
-from swarmproof.records.run import old_texts
 from swarmproof.records.run.run_info import RunInfo
-from swarmproof.records.run_directory import REPORT_HTML
 from swarmproof.report.pages.locust_sections import locust_sections, tables_html
 from swarmproof.report.templating import TEMPLATES, render
 from swarmproof.report.topics.examples import examples_view, within_reach
 from swarmproof.report.topics.services import fault_logs
 from swarmproof.targets.runtime.control import ControlError
+from swarmproof.web.actions import BadRequest, carry_out
+from swarmproof.web.double_clicks import DoubleClicks
 from swarmproof.web.form_fields import describe_form, form_actions
 from swarmproof.web.form_values import StartForm
 from swarmproof.web.live_run import LiveRun
 from swarmproof.web.live_verdict import NO_RUN, standing
 from swarmproof.web.monitoring.page_work import in_slices
 from swarmproof.web.panels import PANELS, chart_faults, verdict_panel
+from swarmproof.web.report_page import report_link, report_response
 from swarmproof.web.start_form import SwarmGate
 from swarmproof.web.tabs import COLUMNS, PERCENTILES, TABLES, TABS, extended_stats, percentile_rows
 from swarmproof.web.view import view
@@ -62,6 +60,7 @@ ASSETS: Final = {
     "page.js": "text/javascript",
     "page.actions.js": "text/javascript",
     "page.charts.js": "text/javascript",
+    "page.clicks.js": "text/javascript",
     "page.dom.js": "text/javascript",
     "page.elements.js": "text/javascript",
     "page.examples.js": "text/javascript",
@@ -73,10 +72,6 @@ ASSETS: Final = {
 }
 #: These are among the report's templates, since the reports have them too.
 _REPORT_ASSETS: Final = {"hops.css": "text/css", "locust_tables.css": "text/css", "locust_tables.js": "text/javascript"}
-
-#: What the form offers; everything else of the catalogue is for `swarmproof fault`.
-KINDS: Final = ("kill", "pause", "partition", "rolling-restart", "signal", "term", "kill-child", "link", "disconnect")
-MAX_TARGET_CHARS: Final = 100
 
 #: Nothing from elsewhere, and no inline script: what a server answered may stand in the page as text only.
 _POLICY: Final = (
@@ -94,6 +89,7 @@ _BAR: Final = (
 _FORM_AND_TABS: Final = (
     '<link rel="stylesheet" href="./swarmproof/asset/locust_tables.css">'
     '<script src="./swarmproof/asset/locust_tables.js"></script>'
+    '<script src="./swarmproof/asset/page.clicks.js"></script>'
     '<script src="./swarmproof/asset/page.dom.js"></script>'
     '<script src="./swarmproof/asset/page.tabs.js"></script>'
     '<script src="./swarmproof/asset/page.form.js"></script>'
@@ -102,17 +98,6 @@ _FORM_AND_TABS: Final = (
 _STATISTICS: Final = "locust.request_stats"
 #: Locust's views that can be interrupted, because they pass over copies of its tables.
 _REPORTS: Final = ("locust.stats_report", "locust.request_stats_csv", "locust.failures_stats_csv")
-
-#: Two people who press at once: the second is told what the first did.
-_one_at_a_time = BoundedSemaphore()
-
-
-class BadRequest(Exception):
-    """What was asked cannot be done; one sentence, and the HTTP status."""
-
-    def __init__(self, sentence: str, status: int = 400) -> None:
-        super().__init__(sentence)
-        self.status = status
 
 
 def attach(commander: CommanderView) -> None:
@@ -134,6 +119,7 @@ def attach(commander: CommanderView) -> None:
     _prepare_for_load(app_of(web_ui), runner_of(environment))
     reuse_form_options(lambda: live.is_starting or live.is_loading)
     edit_template_arguments(web_ui, lambda shown: shown.update(state=live.page_state))
+    DoubleClicks(live).install(web_ui)  # before the gate, which would take a second Start for an edit
     SwarmGate(environment, live, StartForm(web_ui)).install()
 
     if is_planned(options):  # imported at the first press of a fault button, they would stall the load like an outage
@@ -234,7 +220,7 @@ def _blueprint(environment: Environment, live: LiveRun, base: str) -> Blueprint:
     def tab(key: str) -> Response:
         if key not in PANELS:
             raise BadRequest("there is no such tab", 404)
-        return _fresh(jsonify({"html": tables_html(PANELS[key](live))}))
+        return _fresh(jsonify({"html": report_link(live, key) + tables_html(PANELS[key](live))}))
 
     @route("/swarmproof/chart-faults")
     def faults_of_charts() -> Response:
@@ -271,12 +257,7 @@ def _blueprint(environment: Environment, live: LiveRun, base: str) -> Blueprint:
 
     @route("/swarmproof/report")
     def report() -> Response:
-        path = live.run.file(REPORT_HTML) if live.run else None
-        if path is None or not path.exists():
-            raise BadRequest("there is no report yet: it is written after the run has been checked", 404)
-        # As a file it needs no icon; from a server a browser would ask for one that is not there.
-        page = path.read_bytes().replace(b"<head>", b'<head><link rel="icon" href="data:,">', 1)
-        return _fresh(Response(page, mimetype="text/html"))
+        return _fresh(report_response(live))
 
     @route("/swarmproof/percentiles.csv")
     def percentiles() -> Response:
@@ -314,82 +295,6 @@ def _respond(handler: Callable[..., Response], **arguments: str) -> Response:
     except Exception as error:
         logger.exception("internal error in the page /swarmproof")
         return _error_response(f"internal error ({type(error).__name__}); see the log", 500)
-
-
-def carry_out(live: LiveRun, body: dict[str, Any]) -> str:
-    """One action of a person; what came of it, as a sentence. Errors: BadRequest, ControlError."""
-    if body.get("action") == "heal":
-        healed = live.command({"command": "heal"}).get("healed")
-        return f"healed: {', '.join(map(str, healed))}" if healed else "there was nothing to heal"
-    if body.get("action") == "mark":
-        return _mark(live, body.get("name"), body.get("for"))
-    kind, target, heal_after = body.get("action"), body.get("target"), body.get("heal_after")
-    if kind not in KINDS:
-        raise BadRequest(
-            f"unknown action {str(kind)[:MAX_TARGET_CHARS]!r}; choose from {', '.join((*KINDS, 'heal', 'mark'))}"
-        )
-    if not live.is_loading:
-        raise BadRequest("no test is running: start one to inject faults", 409)
-    if not isinstance(target, str) or not target.strip() or len(target) > MAX_TARGET_CHARS or "@" in target:
-        raise BadRequest("name a target: leader, follower, a node, or a server by its name")
-    options = body.get("options", "")
-    if not isinstance(options, str) or len(options) > MAX_TARGET_CHARS or "@" in options:
-        raise BadRequest("write the options like signal=HUP, or latency=300ms from=app")
-    if heal_after is not None:
-        try:
-            parse_duration_s(str(heal_after))
-        except ValueError as error:
-            raise BadRequest(str(error)) from error
-    with _one_at_a_time:
-        _refuse_if_in_vain(live, kind, target, options)
-        target = f"{target} {options}".strip()
-        reply = live.command({"command": "fault", "kind": kind, "target": target, "heal_after": heal_after})
-    if not reply.get("took_effect"):
-        raise BadRequest(f"{kind} {target} did not take effect: {reply.get('problem') or reply.get('observed')}", 409)
-    return f"{kind} {reply.get('chosen')}: {reply.get('observed')}"
-
-
-def _mark(live: LiveRun, name: object, length: object) -> str:
-    """Record somebody else's fault. Errors: BadRequest."""
-    if live.run is None or not live.is_loading:
-        raise BadRequest("no test is running: start one to mark a fault", 409)
-    try:
-        for_s = 0.0 if length in (None, "") else parse_duration_s(str(length))
-        with _one_at_a_time:
-            mark = mark_now(live.run, name if isinstance(name, str) else "", for_s)
-    except (ValueError, MarkError) as error:
-        raise BadRequest(str(error)) from error
-    return f'marked "{mark.target}" at {mark.elapsed_s:.1f} s'
-
-
-def _refuse_if_in_vain(live: LiveRun, kind: str, target: str, options: str) -> None:
-    """A fault that was asked for and cannot be done would make the verdict unknown. Errors: BadRequest."""
-    status = live.status(fresh=True)
-    if status.reply is None:
-        return
-    # Not at the top: without a supervisor, these pages also work on systems that cannot import its modules.
-    from swarmproof.faults.catalogue import CATALOGUE
-    from swarmproof.faults.selection import CLUSTER_SELECTORS, normal_target, split_target
-
-    is_between_nodes = kind == "partition" and "from" not in f"{target} {options}".replace("=", " ").split()
-    is_external = any(row.get("name") == target.strip() and row.get("kind") == "external" for row in status.nodes)
-    if is_between_nodes and not (is_external or status.reply.get("links")):
-        raise BadRequest(
-            "a partition requires proxies between the nodes: set `links = true` in the plan's [[target]]", 409
-        )
-    selector, cluster = split_target(target)
-    nodes = {row.get("name") for row in status.nodes if row.get("cluster") and cluster in (None, row["cluster"])}
-    for fault in status.active:
-        known = CATALOGUE.get(str(fault.get("kind")))
-        victims = fault.get("chosen_names") or old_texts.chosen_names(str(fault.get("chosen")))
-        # A cluster's roles may be out of date while one of its nodes is unresponsive.
-        in_doubt = selector in CLUSTER_SELECTORS and not nodes.isdisjoint(victims)
-        if known is not None and known.silences and (in_doubt or normal_target(target) in victims):
-            raise BadRequest(
-                f"{kind} {target} did not take effect: {fault['kind']} {fault['chosen']} is still active; "
-                "wait until it is healed, or heal it",
-                409,
-            )
 
 
 def _asset(name: str, kind: str) -> Response:

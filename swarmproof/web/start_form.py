@@ -67,8 +67,11 @@ class SwarmGate:
         return None
 
     def _after(self, response: Response) -> Response:
+        """The second request of a double click has not passed `_before`, and changes nothing."""
         is_accepted = request.endpoint == "locust.swarm" and (response.get_json(silent=True) or {}).get("success")
-        if is_accepted and not (g.is_edit or request.form.get("run_time") or self._environment.shape_class):
+        if is_accepted and not (
+            g.get("is_edit", True) or request.form.get("run_time") or self._environment.shape_class
+        ):
             options_of(self._environment).run_time = None  # Locust keeps the last one, but sets no timer
         return response
 

@@ -148,7 +148,7 @@ def _fault(live: LiveRun, fault: FaultRecord, outage: dict[str, str]) -> Row:
         "leader": _seconds(figures["new_leader_s"]),
         "ack": _seconds(figures["first_ack_s"]),
         "baseline": _seconds(figures["back_to_baseline_s"], bounds.get("back_to_baseline_s", "")),
-        "healed": _seconds(figures["healed_s"]) or ("" if not fault.took_effect else "not yet"),
+        "healed": "not yet" if fault.took_effect and fault.healed_ns is None else _seconds(figures["healed_s"]),
     }
 
 

@@ -180,6 +180,7 @@ def _fault(
         "at": round(begin, 2),
         "until": round(live.elapsed_s(fault.healed_ns), 2) if fault.healed_ns is not None else None,
         "took_effect": fault.took_effect,
+        "is_mark": fault.is_mark,
         "pending": is_pending(fault),
         "outages": beside_stalls(bands, stalls),
         "seen": fault.observed,

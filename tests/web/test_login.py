@@ -92,7 +92,7 @@ def test_login_base_path_and_a_run_without_a_supervisor(tmp_path: Path) -> None:
         assert (too_faint(page), nameless(page)) == ([], [])
         keep(page, "live-without-supervisor")
         assert page.request.get(f"{address}/swarmproof/percentiles.csv").text().startswith("Operation,Time")
-        assert page.request.get(f"{address}/swarmproof/report").status == 404
+        assert page.request.get(f"{address}/swarmproof/report").status == 202
         assert (tmp_path / "mine" / "progress.jsonl").exists()
 
         page.request.post(f"{address}/stop")

@@ -17,10 +17,10 @@ from swarmproof.records.run.progress import WORKERS_LAG_S, ProgressWriter
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.service.diverted_samples import Diversion, RedirectKind
 from swarmproof.targets.runtime.control import ControlServer
+from swarmproof.web.actions import BadRequest, carry_out
 from swarmproof.web.live_charts import MAX_POINTS
 from swarmproof.web.live_run import NO_SUPERVISOR, LiveRun, SupervisorStatus
 from swarmproof.web.live_verdict import JUDGING, standing
-from swarmproof.web.routes import BadRequest, carry_out
 from swarmproof.web.tabs import COLUMNS, FAULTS, extended_stats, percentile_rows
 from swarmproof.web.view import view
 from tests.web.extensions import SECOND, extension_of
@@ -254,8 +254,8 @@ def test_a_server_that_is_down_keeps_nobody_from_the_cluster_beside_it(
     monkeypatch: pytest.MonkeyPatch, run: RunDirectory
 ) -> None:
     assert in_vain(monkeypatch, run, "echo", "leader") == "kill n1: n1 is gone"
-    assert "effect: kill echo" in in_vain(monkeypatch, run, "echo", "echo")
-    assert "effect: kill n1" in in_vain(monkeypatch, run, "n1", "leader")
+    assert "refused: kill echo" in in_vain(monkeypatch, run, "echo", "echo")
+    assert "refused: kill n1" in in_vain(monkeypatch, run, "n1", "leader")
 
 
 def test_a_server_that_falls_silent_within_a_second_is_seen_to(run: RunDirectory) -> None:

@@ -24,6 +24,8 @@ _COUNT_COLUMNS: Final = ("# Requests", "# Failed", "# Unknown", "Rate/s")
 _TIME_COLUMNS: Final = (*(f"p{percent}" for percent in _PERCENTS), "Max")
 #: The sentence about delayed requests names so many operations.
 _MAX_NAMED: Final = 3
+#: The times of faults have two decimals.
+_SHORTEST_SHOWN_S: Final = 0.01
 
 #: Name in `figures_of` -> title of its column, and what the title leaves unsaid.
 _FAULT_FIGURES: Final = {
@@ -175,7 +177,9 @@ def figures_of(
             with contextlib.suppress(ValueError):
                 found[name] = float(outage.get(name) or "")
     injected_ns = fault.effect_ns or fault.requested_ns
-    found["healed_s"] = (fault.healed_ns - injected_ns) / 1e9 if fault.healed_ns is not None else None
+    lasted_s = (fault.healed_ns - injected_ns) / 1e9 if fault.took_effect and fault.healed_ns is not None else 0.0
+    # What was over at once, such as a mark without a length or a reset of connections, had nothing to heal.
+    found["healed_s"] = lasted_s if lasted_s >= _SHORTEST_SHOWN_S else None
     return found
 
 

@@ -51,6 +51,7 @@ class PhaseWatch:
         is_remote = planned.kubernetes or resolved.launch.expect_workers
         self._lag_s = WORKERS_LAG_S if is_remote else _LOCAL_LAG_S if planned.workers else 0.0
         self._paused_until_s = 0.0
+        self._how_to_end = f"press {'Stop' if resolved.is_interactive else 'Ctrl-C'} for the verdict"
         #: Whoever presses Stop in the web UI needs to know what is still awaited, too.
         self._runs_until_stop = resolved.is_interactive and bool(testbed.targets) and not resolved.ends_by_evidence
         # A class with a Load can outlast the stages of the plan's rate.
@@ -88,7 +89,7 @@ class PhaseWatch:
         if (tail := self._tail) is None:
             phase = self._state.current_phase()
             is_endless = phase.name == phases.CLOSING and not self.ends_by_itself
-            testbed.phase = phase | CurrentPhase(reason="press Ctrl-C for the verdict") if is_endless else phase
+            testbed.phase = phase | CurrentPhase(reason=self._how_to_end) if is_endless else phase
             return
         tail.read_new()
         self._state = replace(

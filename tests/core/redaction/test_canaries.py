@@ -142,7 +142,7 @@ def drive_web_ui(url: str, out: Path) -> dict[str, str]:
     wait_until(lambda: "healed by" in "".join(map(Path.read_text, out.glob("latest/faults.jsonl"))), "the fault", 60)
     outputs = {"/swarm": started.text, **output_of("status", "--json", "--run", out / "latest")}
     requests.post(f"{url}/stop", timeout=60)
-    wait_until(lambda: page(f"{url}/swarmproof/report"), "the report", 120)
+    wait_until(lambda: requests.get(f"{url}/swarmproof/report", timeout=60).status_code == 200, "the report", 120)
     outputs |= {f"/{path}": page(f"{url}/{path}") for path in PAGES}
     assert [name for name, text in outputs.items() if not text] == []
     return outputs
