@@ -37,7 +37,7 @@ _STILL_HOLDS: Final[dict[str | None, Callable[[LiveRun], bool]]] = {
 
 @dataclass
 class _Click:
-    """One request. It has no `reply` while it is being handled, or if that has raised."""
+    """One request. It has no `reply` while it is being handled, or if that was broken off."""
 
     contents: object
     is_over: Event = field(default_factory=Event)

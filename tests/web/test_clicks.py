@@ -57,11 +57,11 @@ def test_the_second_request_gets_the_reply_of_the_first(buttons, monkeypatch, pa
     assert buttons.press(path, **sent) == 2
 
 
-@pytest.mark.parametrize(("fails", "replies"), [(False, [1, 1]), (True, [None, 2])])
+@pytest.mark.parametrize(("fails", "replies"), [(False, [1, 1]), (True, [None, None])])
 def test_it_waits_for_a_first_that_is_still_being_handled(buttons, fails, replies):
     buttons.takes_s, buttons.fails = 0.02, fails
     presses = [gevent.spawn(buttons.press, "/swarm") for _ in range(2)]
-    assert [press.get(timeout=30) for press in presses] == replies
+    assert ([press.get(timeout=30) for press in presses], buttons.calls) == (replies, 1)
 
 
 def test_requests_that_differ_or_are_apart_are_all_carried_out(buttons):
@@ -86,7 +86,7 @@ def test_the_report_has_a_page_before_it_is_written(tmp_path):
     assert [bool(report_link(live, VERDICT)) for live in stages] == [False, True, True]
     assert not report_link(stages[-1], FAULTS)
     run.file(REPORT_HTML).write_text("the report")
-    assert (report_response(stages[-1]).status_code, report_response(stages[-1]).text) == (200, "the report")
+    assert (report_response(stages[-1]).status_code, report_response(stages[-1]).data) == (200, b"the report")
 
 
 @pytest.mark.parametrize(

@@ -17,19 +17,16 @@ from tests.judge.synthetic import write_run
 START_NS, MS = 1000 * 10**9, 10**6
 
 
-def reads(*, slow_ms=20, down_s=0):
-    """Ten a second for 40 s. From 8 s on, they fail for `down_s`, and each takes `slow_ms`."""
-    for number in range(400):
-        at_ns, took_ms = START_NS + 100 * MS * number, slow_ms if number >= 80 else 20
+def operations(*, slow_ms=20, slow_s=40, down_s=0):
+    """Nine reads and a write a second. From 8 s on, they fail for `down_s`, and take `slow_ms` for `slow_s`."""
+    for number in range(401):
+        at_ns, took_ms = START_NS + 100 * MS * number, slow_ms if 80 <= number < 80 + 10 * slow_s else 20
         status = "fail" if 80 <= number < 80 + 10 * down_s else "ok"
+        what = {"op": "get", "key": "k"} if number % 10 else {"op": "put", "key": "w", "value": str(number)}
+        if number == 400:
+            what = {"op": "get", "key": "w", "out": "390", "final": True}
         yield Operation(
-            id=number,
-            client=number % 10,
-            op="get",
-            key="k",
-            call_ns=at_ns,
-            return_ns=at_ns + took_ms * MS,
-            status=status,
+            id=number, client=number % 10, status=status, call_ns=at_ns, return_ns=at_ns + took_ms * MS, **what
         )
 
 
@@ -42,7 +39,9 @@ def mark(at_s, *, is_withdrawn=False):
 
 def judged(folder, marks, limits, **behaviour):
     """Return the exit code, and the kinds of observations about marks. The export must have the same code."""
-    run = write_run(folder, list(reads(**behaviour)), start_ns=START_NS, faults=marks, facts={"thresholds": limits})
+    run = write_run(
+        folder, list(operations(**behaviour)), start_ns=START_NS, faults=marks, facts={"thresholds": limits}
+    )
     write_outages(run)
     verdict = judge(run)
     assert judge_file(export(run.path, None)[1]).exit_code == verdict.exit_code
@@ -67,7 +66,7 @@ def test_a_wrong_mark_leaves_only_a_note(tmp_path, at_s, others, behaviour):
 
 @pytest.mark.parametrize(
     ("limits", "behaviour", "code"),
-    [({}, {"slow_ms": 800}, 1), ({"p99 during faults": "< 100ms"}, {"slow_ms": 150}, 4)],
+    [({}, {"slow_ms": 800}, 1), ({"p99 during faults": "< 100ms"}, {"slow_ms": 150, "slow_s": 2}, 4)],
     ids=["recovery", "limit"],
 )
 def test_taking_a_mark_back_makes_no_pass_of_a_failure(tmp_path, limits, behaviour, code):
