@@ -8,6 +8,7 @@ import pytest
 
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
+from tests.locustfiles.main_job_runs import MAX_CHARS
 from tests.support.console import answers_in
 from tests.support.processes import ROOT
 from tests.support.programs import swarmproof
@@ -29,6 +30,7 @@ def test_the_demo_kills_two_leaders_under_five_protocols_and_finds_nothing_untru
     records = read_faults(run)
     assert [(one.kind, one.target, one.took_effect) for one in records] == [("kill", "leader", True)] * 2
     assert "2 faults" in answers_in(done.stdout)["recovery"]
+    assert max(map(len, done.stdout.splitlines())) <= MAX_CHARS, done.stdout
     details = swarmproof("report", "--details", "runs/latest", directory=tmp_path).stdout
     lines = re.findall(r"leader n\d killed at .* leads term \d+ after [\d.]+ s; first acknowledged write", details)
     assert len(lines) == 2, details

@@ -1,5 +1,7 @@
 """Awaits and checks runs of the main job."""
 
+import re
+
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory
@@ -11,6 +13,8 @@ from tests.support.real_runs import Result
 WITHIN_S = 120
 #: What a healthy run of 10 s may print.
 MAX_LINES, MAX_CHARS = 45, 120
+#: Lines that only a master, the tests' own variable or a busy machine causes.
+_NOT_COUNTED = re.compile("^waiting for|^the master listens|^Locust's own settings|load generator|response times")
 
 
 def assert_valid(run: RunDirectory, *, kills: int, exit_code: int | None = None) -> None:
@@ -35,7 +39,7 @@ def assert_brief(result: Result) -> None:
     assert sum("kv://" in line for line in lines) == 1
     assert sum("p50" in line.split() and "count" in line.split() for line in lines) == 1
     is_healthy = result.returncode == 0 and not summary_of(read_contents(result.directory)).remarks
-    assert len(lines) <= MAX_LINES or not is_healthy, result.console
+    assert sum(not _NOT_COUNTED.search(line) for line in lines) <= MAX_LINES or not is_healthy, result.console
 
 
 def wait_for_load(run: RunDirectory) -> None:
