@@ -28,8 +28,12 @@ _BY_TIMING = {
 _WHEN_BUSY = (("next ", "next for reliable response times"), ("verdict VALID ", "verdict VALID but "))
 
 
+def unwrapped(text: str) -> str:
+    return _CONTINUATION.sub(" ", text)
+
+
 def _wording(text: str) -> list[str]:
-    lines = _CONTINUATION.sub(" ", text).splitlines()
+    lines = unwrapped(text).splitlines()
     split_lines = (_FIGURE.sub("#", _LOG_PREFIX.sub("", line)).split() for line in lines)
     texts = (re.sub(_BY_TIMING.get(words[0], "$"), "", " ".join(words)) for words in split_lines if words)
     return [_CELLS.sub(" #", text) for text in texts]

@@ -17,7 +17,7 @@ import pytest
 from swarmproof.core.details import DETAILS_VARIABLE
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.documents.commands import Shown, all_commands, files_of, stray_commands
-from tests.documents.output import OMISSION, first_missing
+from tests.documents.output import OMISSION, first_missing, unwrapped
 from tests.documents.scenes import ELSEWHERE, PORTS, SCENES, Scene, Step
 from tests.support.components import require
 from tests.support.leftovers import MARK, await_nothing_left
@@ -76,7 +76,7 @@ class Folder:
             assert code == step.code, f"$ {text}\nended with {code}\n{output.read_text('utf-8')}"
         said = output.read_text("utf-8")
         for words in step.says:
-            assert words in said, f"$ {text}\ndid not say {words!r}\n{said}"
+            assert words in said or words in unwrapped(said), f"$ {text}\ndid not say {words!r}\n{said}"
         for port in self._ports:
             said = said.replace(self._ports[port], port)
         return said
