@@ -219,7 +219,7 @@ class LoadTest:
                 raise HarnessFailed(
                     f"Locust sent no load within {FIRST_PROGRESS_WITHIN_S:g} s; see {self._fleet.commander.log_path}"
                 )
-        if not self._reader.read_new():  # a short run may end between two polls
+        if not self.look_for_load():  # a short run may end between two polls, and has the same warnings
             self._fail_without_load()
         return False
 
@@ -431,6 +431,11 @@ class LoadTest:
         self._leadership.look(time.monotonic_ns())
         self._note_absences()
         return self._reader.read_new()
+
+    @property
+    def has_begun(self) -> bool:
+        """Whether `look_for_load` has found this test's load."""
+        return self._phases is not None
 
     def look_for_load(self) -> bool:
         """Return whether the first line of progress has come. If so, begin to watch the load."""

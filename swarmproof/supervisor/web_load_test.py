@@ -73,7 +73,8 @@ class WebLoadTest(LoadTest):
                 return True
             else:
                 self._check_targets()
-        if not self.testbed.progress and self._worst.run is None:
+        has_short_test = not (self._judged.is_set() or self.has_begun) and self.look_for_load()  # between two polls
+        if not (has_short_test or self.testbed.progress) and self._worst.run is None:
             self._fail_without_load()
         return False
 

@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from importlib import import_module
 from pathlib import Path
-from typing import Any, Final, TextIO
+from typing import Any, BinaryIO, Final, TextIO
 
 from swarmproof.core.details import wants_details
 from swarmproof.core.redaction import redact
@@ -32,6 +32,7 @@ _MAX_COUNTED: Final = 10_000
 _MAX_EQUAL_ROWS: Final = 10
 #: What Locust's log format begins with.
 _LOG_TIME: Final = re.compile(rf"^{MARK}\[\d{{4}}-[-\d :,]+\] ")
+_WARNING: Final = re.compile(rf"\n({WARNING_MARK}[^\r\n]*)".encode())
 #: Whether a supervisor follows the log of this process.
 _is_followed = False
 
@@ -167,7 +168,10 @@ class ScriptOutput:
         offset = self._offsets[path]
         try:
             with path.open("rb") as log:
-                start = log.seek(max(offset, log.seek(0, os.SEEK_END) - MAX_BYTES))
+                size = log.seek(0, os.SEEK_END)
+                log.seek(offset)
+                warnings = list(_warnings_before(log, size - MAX_BYTES))
+                start = log.tell()
                 data = log.read(MAX_BYTES)
         except OSError:
             return []
@@ -180,4 +184,11 @@ class ScriptOutput:
         ]
         if start > offset and lines:
             lines.insert(0, f"{MARK}... {start - offset} bytes are not shown; see {path}")
-        return lines
+        return [*warnings, *lines]
+
+
+def _warnings_before(log: BinaryIO, position: int) -> Iterator[str]:
+    """Skip to the first line from `position` on, and yield the warnings on the way."""
+    while log.tell() < position and (block := log.read(min(MAX_BYTES, position - log.tell()))):
+        for line in _WARNING.findall(b"\n" + block + log.readline(MAX_BYTES)):
+            yield line.decode("utf-8", "replace")

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.load.startup.script_output import MARK, MAX_BYTES, ScriptOutput
+from swarmproof.load.startup.script_output import MARK, MAX_BYTES, WARNING_MARK, ScriptOutput
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON
 from swarmproof.report.contents import read_contents
@@ -119,6 +119,14 @@ def test_a_typo_is_refused_before_anything_starts(tmp_path: Path) -> None:
     assert done.returncode == 3
     assert "--depth" in done.stderr
     assert not list(tmp_path.iterdir())
+
+
+@pytest.mark.parametrize("lines_before", [0, 10_082, 30_000, 50_000])
+def test_a_flood_of_output_hides_no_warning(tmp_path: Path, lines_before: int) -> None:
+    log, shown, warning = tmp_path / "log", [], f"{WARNING_MARK}it has no effect"
+    log.write_text(f"{MARK}again\n" * lines_before + f"{warning}\n" + f"{MARK}again\n" * (50_000 - lines_before))
+    ScriptOutput([log], shown.append).show_new()
+    assert shown[0].splitlines().count(warning) == 1
 
 
 def test_a_flood_of_output_is_cut_but_its_end_is_shown(tmp_path: Path) -> None:
