@@ -49,6 +49,7 @@ class MixedWebSocketEcho(websocket_echo.WebSocketEcho):
 
 class MixedWebSocketRpc(websocket_rpc.WebSocketRpc):
     host_option = "rpc_host"
+    requires_error_test = True
     wait_time = THINK_TIME
     weight = 3
 

@@ -258,6 +258,10 @@ class Client(BaseClient):
         """Internal: return the part of a request that `swarmproof try` shows."""
         return request
 
+    def payload_with_id(self, request_id: int, request: Any) -> Any:
+        """Internal: as `payload_of`, for a protocol whose payload contains the id."""
+        return self.payload_of(request)
+
     def _encode(self, request_id: int, request: Any) -> tuple[Any, bytes, Any]:
         """The id as the reply will name it, the bytes to send, and what `_check` needs to know."""
         raise NotImplementedError
@@ -508,7 +512,7 @@ class Client(BaseClient):
         return self._call.request_id if self._engines_id is None else self._engines_id
 
     def _violation(
-        self, kind: str, name: str, expected: bytes, got: bytes, detail: str = "", *, text: str = ""
+        self, kind: str, name: str, expected: bytes, got: bytes, detail: str = "", *, text: str = "", sent: bytes = b""
     ) -> CheckFailed:
         """Record a reply that was not the right one; gives the failure (`text` if it says more than the kind)."""
         self.recording.violation(
@@ -519,6 +523,7 @@ class Client(BaseClient):
             connection=self.connection.label,
             expected=expected,
             got=got,
+            sent=sent,
         )
         return CheckFailed(text or kind)
 

@@ -28,6 +28,8 @@ INVALID_REQUEST = -32600
 METHOD_NOT_FOUND = -32601
 INVALID_PARAMS = -32602
 INTERNAL_ERROR = -32603
+#: The message with which the first dialect reports bad parameters, under the code INTERNAL_ERROR.
+BAD_PARAMETERS: Final = "Invalid parameters"
 
 # A batch of a megabyte may hold half a million members of two bytes, each earning an error of eighty: the
 # answer would outgrow the question. No honest batch comes near this.
@@ -338,7 +340,7 @@ class Dispatcher:
         except InvalidParams:
             if strict:
                 return _failure(id, strict, INVALID_PARAMS, "Invalid params")
-            return _failure(id, strict, INTERNAL_ERROR, "Invalid parameters")
+            return _failure(id, strict, INTERNAL_ERROR, BAD_PARAMETERS)
         except RpcMethodError as error:
             return _failure(id, strict, error.code, error.message, error.data)
         except Exception:  # a method's own bug is the caller's -32603, never the connection's end

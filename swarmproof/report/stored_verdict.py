@@ -53,6 +53,8 @@ class Counterexample(JsonRecord):
 
     kind: str = ""
     sentence: str = ""
+    #: Of wrong replies: a sentence for each other request name or kind.
+    others: Sequence[str] = ()
     key: str | None = None
     ledger: str | None = None
     operations: Sequence[ExampleOperation] = ()

@@ -133,18 +133,21 @@ class EnvelopeClient(CallClient):
         if failure := self._check_header(name, reply, payload):
             return failure
         if reply.payload != payload:
-            return self._violation(PAYLOAD, name, payload, reply.payload, first_difference(payload, reply.payload))
+            return self._wrong_echo(PAYLOAD, name, payload, reply, first_difference(payload, reply.payload))
         timestamp_ms &= self.layout.timestamp_mask
         if not self._is_exact:
             if altered := _ALTERED[reply.msg_type != msg_type][reply.timestamp_ms != timestamp_ms]:
                 recorder.evidence.observe(ALTERED_ECHO, altered, f"the server altered the {altered} of echoes")
             return None
         if reply.msg_type != msg_type:
-            return self._violation(TYPE, name, payload, reply.payload, f"type {reply.msg_type} instead of {msg_type}")
+            return self._wrong_echo(TYPE, name, payload, reply, f"type {reply.msg_type} instead of {msg_type}")
         if reply.timestamp_ms != timestamp_ms:
             detail = f"{reply.timestamp_ms} instead of {timestamp_ms}"
-            return self._violation(TIMESTAMP, name, payload, reply.payload, detail)
+            return self._wrong_echo(TIMESTAMP, name, payload, reply, detail)
         return None
+
+    def _wrong_echo(self, kind: str, name: str, payload: bytes, reply: Envelope, detail: str) -> RequestFailure:
+        return self._violation(kind, name, payload, reply.payload, detail, sent=payload)
 
     def _check_result(self, name: str, reply: Envelope, sent: Any, expect: Any) -> RequestFailure | None:
         return self._check_header(name, reply, b"") or super()._check_result(name, reply, sent, expect)
@@ -152,7 +155,7 @@ class EnvelopeClient(CallClient):
     def _check_header(self, name: str, reply: Envelope, expected: bytes) -> RequestFailure | None:
         if reply.version != VERSION:
             detail = f"version {reply.version} instead of {VERSION}"
-            return self._violation(WRONG_VERSION, name, expected, reply.payload, detail)
+            return self._wrong_echo(WRONG_VERSION, name, expected, reply, detail)
         if reply.msg_type != _ERROR:
             return None
         if reply.payload == SERVER_BUSY:

@@ -27,12 +27,12 @@ from swarmproof.load import options
 from swarmproof.load.locust_adapter.task_starts import has_fresh_sessions
 from swarmproof.load.options import OptionMistake
 from swarmproof.load.rehearsal.hooks import Rehearsal
-from swarmproof.protocols.calls.messages import as_bytes
 from swarmproof.protocols.f00d import MAGIC, PACKET_TAILS, RAW_ACK, TOGGLE, packet_heads, wrong_member
-from swarmproof.records.measurements.violations import PAYLOAD
+from swarmproof.protocols.json_text import dump_json
+from swarmproof.records.measurements.violations import ACK, PAYLOAD
 from swarmproof.records.service.reply_gaps import GapKind
 from swarmproof.users.f00d.metrics import CONNECTION_FAILED, TIMEOUT, DeviceMetrics, samples, shared_metrics
-from swarmproof.users.f00d.session import ACK_SESSIONS, FramedAck, RawAck
+from swarmproof.users.f00d.session import ACK_SESSIONS, FramedAck, RawAck, SingleFramedAckSession
 lazy from swarmproof.users.f00d.user import F00DUser
 
 #: The failures without a reply, which are retried.
@@ -60,6 +60,7 @@ class F00DClient(CheckingClient):
         self.retry_jitter_s: float = options.value(parsed, "f00d_retry_jitter")
         self.attempts: int = options.value(parsed, "attempts")
         self.connects_ahead = self._reuses
+        self._new_session = SingleFramedAckSession if self._framed and not self._reuses else ACK_SESSIONS[self._ack]
         self._retrying = Retrying(
             stop=stop_after_attempt(self.attempts),
             wait=wait_exponential(multiplier=self.retry_delay_s) + wait_random(0, self.retry_jitter_s),
@@ -120,7 +121,7 @@ class F00DClient(CheckingClient):
                 reply = self._retrying(self._attempt_again, state)
             received = reply[1]  # the bytes or the members
             if (accepted := self._accepted[state]) is not None:
-                accepted["msg_id"] = reply.request_id
+                accepted["msg_id"] = self._call.request_id
             if expect is not ANY or accepted is None or accepted != received:
                 failure = self._check_and_remember(reply, state, expect)
         except RequestFailure as caught:
@@ -130,7 +131,8 @@ class F00DClient(CheckingClient):
             raise
         call_ns, return_ns = self._first_call_ns, self._call.return_ns
         if failure is not None:
-            sent, msg_id = self.payload_of(state), self._call.request_id
+            msg_id = self._call.request_id
+            sent = self._packet(state, msg_id) if call_ns else self.payload_of(state)
             life.failed(
                 TOGGLE, intended_ns, call_ns, monotonic_ns(), failure, sent=sent, reply=received, request_id=msg_id
             )
@@ -143,6 +145,9 @@ class F00DClient(CheckingClient):
     def payload_of(self, request: bool) -> dict[str, Any]:
         """Internal: return the members of a packet, apart from its id."""
         return {"opcode": TOGGLE, "device_id": self.device_id, "state": request}
+
+    def payload_with_id(self, request_id: int, request: bool) -> dict[str, Any]:
+        return self._packet(request, request_id.to_bytes(8).hex())
 
     def _encode(self, request_id: int, request: bool) -> tuple[str, bytes, bool]:
         msg_id = request_id.to_bytes(8).hex()  # faster than formatting
@@ -220,14 +225,23 @@ class F00DClient(CheckingClient):
             self.recording.note_gap(name, GapKind.BARE if self._ack == "raw" else GapKind.ANY)
         else:
             received = reply.members
+            if reply.request_id != self._checked_id:
+                return self._wrong_ack(ACK, name, sent, received, "msg_id")
             if member := wrong_member(received, self.device_id, sent):
-                packet, detail = as_bytes(self._packet(sent)), f"{member} differs from the request's"
-                return self._violation(PAYLOAD, name, packet, as_bytes(received), detail, text=f"{PAYLOAD}: {detail}")
+                return self._wrong_ack(PAYLOAD, name, sent, received, member)
             if not self.has_check:
                 self.note_gaps(received, expect)
-        if self.has_check and (failure := self._run_check(name, self._packet(sent), received)):
+        if self.has_check and (failure := self._run_check(name, self._packet(sent, self._checked_id), received)):
             return failure
-        return None if expect is ANY else self._compare(name, received, expect)
+        return None if expect is ANY else self._compare(name, received, expect, sent)
+
+    def _wrong_ack(self, kind: str, name: str, state: bool, ack: Mapping[str, Any], member: str) -> RequestFailure:
+        packet, detail = self._packet(state, self._checked_id), f"{member} differs from the request's"
+        expected, text = dump_json({member: packet[member]}), f"{kind}: {detail}"
+        return self._violation(kind, name, expected, dump_json(ack), detail, text=text, sent=dump_json(packet))
+
+    def shown_request(self, sent: dict[str, Any] | bool) -> bytes:
+        return dump_json(sent if isinstance(sent, dict) else self._packet(sent, self._checked_id))
 
     def note_gaps(self, members: Mapping[str, Any], expect: Any = ANY) -> None:
         """Internal: record the parts of a framed acknowledgement that neither we nor `expect` compare."""
@@ -242,9 +256,8 @@ class F00DClient(CheckingClient):
             if expect is ANY or not any(f"{path}.".startswith(f"{member}.") for path in expect):
                 self.recording.note_gap(TOGGLE, GapKind.MEMBER, member)
 
-    def _packet(self, state: bool) -> dict[str, Any]:
-        """The members of the packet whose reply is being checked."""
-        return {"opcode": TOGGLE, "device_id": self.device_id, "msg_id": self._checked_id, "state": state}
+    def _packet(self, state: bool, msg_id: str) -> dict[str, Any]:
+        return {"opcode": TOGGLE, "device_id": self.device_id, "msg_id": msg_id, "state": state}
 
     def _before_retry(self, state: Any) -> None:
         self.recording.resends(TOGGLE, state.outcome.exception())
@@ -252,7 +265,7 @@ class F00DClient(CheckingClient):
         self.metrics.retransmit(TIMEOUT if timed_out else CONNECTION_FAILED)
 
     def _session(self) -> ProtocolSession:
-        return ACK_SESSIONS[self._ack]()
+        return self._new_session()
 
 
 def wants_reuse(parsed_options: Any) -> bool:

@@ -1,12 +1,15 @@
 """Reads and checks the acknowledgements of F00D devices, with one session for each value of `--ack`."""
 
 from collections.abc import Callable, Mapping, Sequence
+from time import monotonic_ns
 from typing import Any, ClassVar, Final, NamedTuple
 
 from swarmproof.client.connections.session import CodecSession, ProtocolSession
+from swarmproof.client.recording.failures import OnlyOtherIds, ReplyTimeout
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.f00d import AckObjectDecoder, DecodeReason, RawAckDecoder, ack_form_of
+from swarmproof.protocols.json_text import dump_json
 from swarmproof.records.measurements.violations import ACK
 
 MSG_ID_CHARS: Final = 16
@@ -85,6 +88,8 @@ class FramedAckSession(_AckSession):
     """Framed acknowledgements, matched by msg_id."""
 
     form = "framed"
+    #: The latest acknowledgement with a wrong id, and when it came.
+    _stray: tuple[Mapping[str, Any], int] = ({}, 0)
 
     def __init__(self) -> None:
         super().__init__(AckObjectDecoder())
@@ -103,7 +108,20 @@ class FramedAckSession(_AckSession):
             return None
 
     def example(self, reply: FramedAck) -> bytes:
-        return reply.request_id.encode()
+        return dump_json(reply.members)
+
+    def note_stray(self, reply: FramedAck) -> None:
+        self._stray = reply.members, monotonic_ns()
+
+    def timeout_failure(self, call_ns: int) -> ReplyTimeout:
+        members, at_ns = self._stray
+        return OnlyOtherIds(members) if at_ns >= call_ns else ReplyTimeout()
+
+
+class SingleFramedAckSession(FramedAckSession):
+    """The same on a connection for one packet, where an acknowledgement with a wrong id fails that packet at once."""
+
+    has_one_request = True
 
 
 ACK_SESSIONS: Final[dict[str, Callable[[], ProtocolSession]]] = {

@@ -110,12 +110,12 @@ class WebSocketEchoClient(Client):
         got = reply.payload
         if got == expected:
             return None
+        sent = as_bytes(expected)
         if type(got) is not type(expected):
             kinds = {str: "text", bytes: "binary"}
             detail = f"{kinds[type(got)]} message instead of a {kinds[type(expected)]} one"
-            return self._violation(TYPE, name, as_bytes(expected), as_bytes(got), detail)
-        detail = first_difference(as_bytes(expected), as_bytes(got))
-        return self._violation(PAYLOAD, name, as_bytes(expected), as_bytes(got), detail)
+            return self._violation(TYPE, name, sent, as_bytes(got), detail, sent=sent)
+        return self._violation(PAYLOAD, name, sent, as_bytes(got), first_difference(sent, as_bytes(got)), sent=sent)
 
 
 class CompressedEchoEngineConnection(EngineConnection):

@@ -21,7 +21,6 @@ from swarmproof.protocols.calls.messages import ErrorReply, Push, as_bytes, erro
 from swarmproof.protocols.calls.reference_rpc import DialectsSeen, OtherDialect, RpcAnswer, RpcResult
 from swarmproof.protocols.json_text import dump_json, load_json
 from swarmproof.protocols.rpc import (
-    INTERNAL_ERROR,
     METHOD_NOT_FOUND,
     Dialect,
     RpcReply,
@@ -29,7 +28,7 @@ from swarmproof.protocols.rpc import (
 )
 from swarmproof.records.measurements.violations import PAYLOAD, SHAPE
 from swarmproof.users.rpc.json_rpc_client import JsonCallClient
-from swarmproof.users.websocket_rpc.checks import is_correct, wrong_result
+from swarmproof.users.websocket_rpc.checks import is_correct, right_answer, wrong_error, wrong_result
 from swarmproof.users.websocket_rpc.session import RpcSession
 
 # Codes that may appear in the failure table; a server could invent any number.
@@ -159,15 +158,17 @@ class WebSocketRpcClient(JsonCallClient):
             return failure
         reply = answer.reply
         if name == "error_test":
-            return self._check_error_test(reply, answer)
+            return self._check_error_test(reply, answer, params)
         if reply.error is not None:
             cast(RpcSession, self.connection.session).lacks_methods |= reply.error["code"] == METHOD_NOT_FOUND
             return _server_error(reply.error)
-        wrong = wrong_result(name, params, reply.result)
-        # The params are the expected result only for `echo`.
-        return self._violation(
-            PAYLOAD, name, dump_json(params) if name == "echo" else b"", as_bytes(answer.text), wrong
-        )
+        return self._wrong_answer(name, params, answer, wrong_result(name, params, reply.result))
+
+    def _wrong_answer(self, name: str, params: Any, answer: RpcAnswer, detail: str) -> RequestFailure:
+        if self._is_customized:  # another answer may be the right one, and the params may be anything
+            return self._violation(PAYLOAD, name, b"", as_bytes(answer.text), detail)
+        right = right_answer(name, params)
+        return self._violation(PAYLOAD, name, right, as_bytes(answer.text), detail, sent=dump_json(params))
 
     def _check_result(self, name: str, answer: Any, sent: Any, expect: Any) -> RequestFailure | None:
         if isinstance(answer, RpcAnswer):
@@ -185,17 +186,12 @@ class WebSocketRpcClient(JsonCallClient):
         detail = str(answer.fault) if answer.fault is not None else "id null"
         return self._violation(SHAPE, name, b"", as_bytes(answer.text), detail, text=f"{SHAPE}: {reason}")
 
-    def _check_error_test(self, reply: RpcReply, answer: RpcAnswer) -> RequestFailure | None:
-        if reply.error is not None and reply.error["code"] == METHOD_NOT_FOUND:
+    def _check_error_test(self, reply: RpcReply, answer: RpcAnswer, params: Any) -> RequestFailure | None:
+        is_required = getattr(self.user, "requires_error_test", True)
+        if not is_required and reply.error is not None and reply.error["code"] == METHOD_NOT_FOUND:
             # A server that knows no method at all must not appear to serve this one.
-            lacks_others = cast(RpcSession, self.connection.session).lacks_methods
-            is_required = lacks_others or getattr(self.user, "requires_error_test", True)
-            return _server_error(reply.error) if is_required else None
-        if reply.error is None:
-            detail = "a result where an error was expected"
-        else:
-            detail = f"code {reply.error['code']} instead of {INTERNAL_ERROR}"
-        return self._violation(PAYLOAD, "error_test", b"", as_bytes(answer.text), detail)
+            return _server_error(reply.error) if cast(RpcSession, self.connection.session).lacks_methods else None
+        return self._wrong_answer("error_test", params, answer, wrong_error(reply.error))
 
 
 def _server_error(error: dict[str, Any]) -> ServerError:

@@ -6,7 +6,7 @@ Every reply's id and shape are checked. The calls of `self.client` also check th
     echo(params)                       it equals the params
     add(a, b)                          it is the sum
     get_time()                         it is within a day of this machine's clock
-    error_test()                       the reply is the error -32603
+    error_test()                       the reply is the error -32603, and not "Invalid parameters"
 
 `call` is in users/rpc/user.py. The other calls are in client.py, and their correct results in checks.py.
 """

@@ -19,13 +19,21 @@ class CheckingClient(Client):
             wrong = error_in(self.user.check(sent, received))
         except (ServerError, NotDone) as error:
             return _declared(error)
-        return self._violation(PAYLOAD, name, self._example(sent), as_bytes(received), wrong) if wrong else None
+        if not wrong:
+            return None
+        return self._violation(
+            PAYLOAD, name, self._example(sent), as_bytes(received), wrong, sent=self.shown_request(sent)
+        )
+
+    def shown_request(self, sent: Any) -> bytes:
+        """Internal: return a request as it is printed beside its wrong reply, if the client itself has made it."""
+        return b""
 
     def _example(self, sent: Any) -> bytes:
         """Return what a violation records of its request. Parameters may be credentials."""
         return b""
 
-    def _compare(self, name: str, result: Any, expect: Any) -> RequestFailure | None:
+    def _compare(self, name: str, result: Any, expect: Any, sent: Any = None) -> RequestFailure | None:
         try:
             wrong = wrong_result(expect, result)
         except (ServerError, NotDone) as error:
@@ -33,7 +41,9 @@ class CheckingClient(Client):
         if wrong is None:
             return None
         detail = f"{wrong.text}: {wrong.detail}" if wrong.detail else wrong.text
-        self._violation(PAYLOAD, name, as_bytes(wrong.expected), as_bytes(repr(result)), detail)
+        self._violation(
+            PAYLOAD, name, as_bytes(wrong.expected), as_bytes(repr(result)), detail, sent=self.shown_request(sent)
+        )
         return UnexpectedResult(f"{name}: {detail}" if self.connector.is_reader else PAYLOAD)
 
 

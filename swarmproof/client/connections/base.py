@@ -475,7 +475,8 @@ class BaseConnection:
             self._break(ConnectionLost(_CLOSED_INSIDE_REPLY if error is not None else ended))
 
     def _break_malformed(self, error: RemoteProtocolError) -> None:
-        self._strays.report(self.session.malformed_kind, str(error), None, None, request_fails=bool(self._pending))
+        detail = f"{error}, and request {next(iter(self._pending))} was waiting" if self._pending else str(error)
+        self._strays.report(self.session.malformed_kind, detail, None, None, request_fails=bool(self._pending))
         self._break(ConnectionLost(AFTER_MALFORMED), oldest=CheckFailed(self.session.describe_error(error)))
 
     def lose(self, failure: RequestFailure) -> None:

@@ -223,7 +223,7 @@ class GeventConnection(BaseConnection):
                 return
             del self._pending[request_id]
             self._strays.overdue(request_id, call.call_ns, self._answered_call_ns)
-            call.fail(request_id, ReplyTimeout())
+            call.fail(request_id, self.session.timeout_failure(call.call_ns))
             if not self.is_open:
                 return
 

@@ -82,7 +82,7 @@ class MessageRouter:
             if (notice := strays.session.notice(reply)) is not None:
                 self._notice = notice
                 return None
-            if not strays.explain(reply, connection.last_id, oldest is not None):
+            if not strays.explain(reply, connection.last_id, oldest):
                 return None
         return pending.pop(oldest)
 

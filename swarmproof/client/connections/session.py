@@ -10,7 +10,7 @@ and name nothing (a raw `ACK`).
 from collections.abc import Callable, Sequence
 from typing import Any, Protocol
 
-from swarmproof.client.recording.failures import RequestFailure
+from swarmproof.client.recording.failures import ReplyTimeout, RequestFailure
 from swarmproof.core.redaction import redact
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.records.measurements.violations import SHAPE, UNKNOWN_ID
@@ -42,6 +42,8 @@ class ProtocolSession:
     names_requests: bool = False
     #: Are replies sent in the order of the requests? Then one with a damaged id still tells whose it is.
     answers_in_order: bool = False
+    #: Does the connection carry only one request? Then a reply with any id is to that, and the client compares the id.
+    has_one_request: bool = False
     #: Does every request get a reply while its connection lives, whatever the state of the system behind it?
     answers_always: bool = True
     #: What a reply is called that no request explains, and one that cannot be read.
@@ -104,6 +106,13 @@ class ProtocolSession:
     def notice(self, reply: Any) -> str | None:
         """The text of a reply that speaks about the connection and answers no request, if it is one."""
         return None
+
+    def timeout_failure(self, call_ns: int) -> ReplyTimeout:
+        """The failure of a request that was sent at `call_ns`, and got no reply with its id."""
+        return ReplyTimeout()
+
+    def note_stray(self, reply: Any) -> None:
+        """A reply with a wrong id has come while requests were waiting."""
 
     def speaks_unasked(self, reply: Any) -> bool:
         """Whether this is no reply, but something that the protocol lets the server say by itself."""

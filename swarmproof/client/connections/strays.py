@@ -75,10 +75,10 @@ class Strays:
             self._missing(next(iter(self._overdue)), answered_call_ns)
         self._overdue[request_id] = call_ns
 
-    def explain(self, reply: Any, last_id: int, has_pending: bool) -> bool:
+    def explain(self, reply: Any, last_id: int, oldest: Any) -> bool:
         """Report a reply that no request waits for. True: it is the oldest pending request's after all.
 
-        `last_id` is the id that the connection issued last.
+        `last_id` is the id that the connection issued last, and `oldest` that of the oldest pending request, or None.
         """
         session = self.session
         if session.speaks_unasked(reply):
@@ -92,19 +92,25 @@ class Strays:
             late_ms = (monotonic_ns() - self._overdue.pop(request_id)) / 1e6
             self.report(LATE, f"{late_ms:.0f} ms after its request", request_id, reply)
             return False
+        if session.has_one_request and oldest is not None:
+            self.cancelled(oldest)  # the right reply may still come
+            return True
         number = session.identify(request_id)
         origin = None if number is None else self._ids.origin(number)
         last = self._ids.origin(last_id)
         if origin is not None and origin.lane != self.lane:
-            self.report(CROSSED, f"its request went out on connection #{origin.lane}", request_id, reply)
+            kind, why = CROSSED, f"its request went out on connection #{origin.lane}"
         elif origin is not None and last is not None and origin.number <= last.number:
-            self.report(DUPLICATE, "its request had already been answered", request_id, reply)
-        elif session.answers_in_order and has_pending:
+            kind, why = DUPLICATE, "its request had already been answered"
+        elif session.answers_in_order and oldest is not None:
             return True
         else:
             unknown = f"no request of this {self._ids.scope} has this id"
-            why = "no request was in flight" if request_id is None else unknown
-            self.report(session.unasked_kind, why, request_id, reply)
+            kind, why = session.unasked_kind, "no request was in flight" if request_id is None else unknown
+        if oldest is not None:
+            why += f", and request {oldest} was waiting"
+            session.note_stray(reply)
+        self.report(kind, why, request_id, reply)
         return False
 
     def explain_by_width(self, reply: Any, pending: Collection[Any]) -> bool:

@@ -420,10 +420,11 @@ class EngineConnection(BaseConnection):
             failures += 1
             del pending[request_id]
             self._strays.overdue(request_id, request.call_ns, self._answered_call_ns)
+            failure = self.session.timeout_failure(request.call_ns)
             if type(request) is EngineRequest:
-                self.slots.fail(request, ReplyTimeout(), now_ns)
+                self.slots.fail(request, failure, now_ns)
             else:
-                self._fail_call(request, ReplyTimeout())
+                self._fail_call(request, failure)
         if self.slots.ready and self.is_open:
             self.go([])
 

@@ -3,6 +3,7 @@
     RequestFailure
     ├── CheckFailed        a reply came and was not what the request asked for (its kind is a records.violations text)
     ├── ReplyTimeout       nothing came in time
+    │   └── OnlyOtherIds   nothing but a reply with a wrong id
     ├── ConnectionLost     the stream ended while the request was under way
     ├── ConnectFailed      there was no connection to send it on
     │   ├── CertificateRefused  the server's certificate failed verification
@@ -63,6 +64,14 @@ class ReplyTimeout(RequestFailure):
 
     def __init__(self) -> None:
         super().__init__(f"{violations.MISSING}: nothing came within the timeout")
+
+
+class OnlyOtherIds(ReplyTimeout):
+    """No reply with the request's id came in time, but one with a wrong id did. `received` is that."""
+
+    def __init__(self, received: Any) -> None:
+        RequestFailure.__init__(self, f"{violations.MISSING}: only a reply with a wrong id came")
+        self.received = received
 
 
 class ScriptTimeout(ReplyTimeout):

@@ -571,6 +571,7 @@ class Recording:
         connection: str,
         expected: bytes = b"",
         got: bytes = b"",
+        sent: bytes = b"",
     ) -> None:
         """The particulars of a reply that broke the protocol."""
         if request_id is not None and not isinstance(request_id, (int, str)):
@@ -585,6 +586,7 @@ class Recording:
             connection=connection,
             expected=expected,
             got=got,
+            sent=sent,
         )
 
     @bookkeeping

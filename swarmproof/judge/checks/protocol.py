@@ -1,7 +1,7 @@
 """The protocol check: every reply matched one request on its own connection, exactly once and unaltered."""
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -15,6 +15,7 @@ from swarmproof.judge.case import Case, Protocol
 from swarmproof.judge.checks.delivery.untimed import unverified_events
 from swarmproof.judge.checks.load.connections import describe_connections
 from swarmproof.judge.checks.reply_gaps import describe_gaps, describe_replies, step_for_other_form
+from swarmproof.judge.checks.wrong_replies import ROWS_SHOWN, Row, counterexample_of, crossed_replies, example_json
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.history import STATUS_OK
 from swarmproof.judge.holding import combined, only_holds
@@ -26,7 +27,6 @@ from swarmproof.records.measurements.violations import (
     DUPLICATE,
     INFORMATIONAL,
     MISSING,
-    PAYLOAD,
     WITHOUT_SETUP,
     Violation,
 )
@@ -34,13 +34,8 @@ from swarmproof.records.run.load_kinds import ACCEPTED_ERRORS, ALTERED_ECHO, NAR
 
 NAME = "protocol"
 
-#: Kinds named in the reason; the evidence has them all.
-_KINDS_NAMED = 4
 #: Examples that go into the evidence; the run directory keeps more of them.
 _EXAMPLES = 3
-_HEX_BYTES = 64
-#: A shorter payload may be the same as another's by chance.
-_TELLING_BYTES = 8
 _NO_REPLY = "no request got a valid reply"
 _DECLARE_STREAM = (
     f"look up the duplicate in {SERVER_LOG}; if that call is meant to have several replies, pass stream=True"
@@ -93,10 +88,11 @@ def assess(case: Case) -> Assessment | None:
     if replies.violations:
         examples = [example for example in protocol.examples if example.kind in replies.violations]
         crossed = crossed_replies(examples)
-        evidence["examples"] = [_example(case, example) for example in examples[:_EXAMPLES]]
+        evidence["examples"] = [example_json(case, example) for example in examples[:_EXAMPLES]]
         evidence["crossed_examples"] = len(crossed)
-        finding = _of_wrong_replies(replies, len(crossed), latency)
-        counterexample = _counterexample(case, examples, crossed) if examples else None
+        rows = [(row, count) for row, count in Counter(protocol.counts).most_common() if row[0] in replies.violations]
+        finding = _of_wrong_replies(replies, rows, len(crossed), latency)
+        counterexample = counterexample_of(case, examples, crossed, [row for row, _ in rows]) if examples else None
     elif doubtful := replies.informational.get(WITHOUT_SETUP):
         finding = _of_omitted_setup(doubtful, protocol.examples)
     elif problem := _why_no_result(latency):
@@ -161,17 +157,18 @@ def _evidence(replies: _Replies, protocol: Protocol) -> dict[str, Any]:
     }
 
 
-def _of_wrong_replies(replies: _Replies, crossed: int, latency: LatencyStore) -> Finding:
-    ranked = sorted(replies.violations.items(), key=lambda item: -item[1])
-    counts = ", ".join(f"{count} × {kind}" for kind, count in ranked[:_KINDS_NAMED])
-    counts += and_more(len(ranked) - _KINDS_NAMED, before=" ", after=" kinds")
+def _of_wrong_replies(
+    replies: _Replies, rows: Sequence[tuple[Row, int]], crossed: int, latency: LatencyStore
+) -> Finding:
+    counts = ", ".join(f"{count} × {kind} ({operation})" for (kind, operation), count in rows[:ROWS_SHOWN])
+    counts += and_more(sum(count for _, count in rows[ROWS_SHOWN:]), before=" ")
     counts += f", in {grouped(replies.received + replies.pushes)} {replies.what}"
     if crossed:
         counts += f" (crossed: {'one' if crossed == 1 else crossed} of the sampled replies matched a different request)"
     step = step_for_other_form(latency.evidence.replies)
     if not replies.checked and latency.evidence.seconds_observed(UNRETURNED_IDS):
         step = NARROW_IDS
-    elif ranked[0][0] == DUPLICATE and latency.evidence.possible_streams:
+    elif Counter(replies.violations).most_common(1)[0][0] == DUPLICATE and latency.evidence.possible_streams:
         step = _DECLARE_STREAM
     return Finding.of(NAME, INVALID, f"the server answered wrongly: {counts}", step, details=counts)
 
@@ -271,51 +268,3 @@ def _waits(replies: _Replies) -> str:
     if count := replies.successes_without_response:
         text += f"; the script marked {plural(count, 'request')} without a response as successful"
     return text
-
-
-def _example(case: Case, violation: Violation) -> dict[str, Any]:
-    return {
-        "kind": violation.kind,
-        "operation": violation.operation,
-        "detail": violation.detail,
-        "request_id": violation.request_id,
-        "connection": violation.connection,
-        "expected_hex": violation.expected[:_HEX_BYTES].hex(),
-        "got_hex": violation.got[:_HEX_BYTES].hex(),
-        "at_s": round(case.seconds(violation.at_ns), 6),
-        "process": violation.process,
-    }
-
-
-def crossed_replies(examples: Sequence[Violation]) -> dict[int, int]:
-    """Wrong payloads that are the right ones of another failed request: number of an example -> number of the other.
-
-    When two replies are swapped, both requests fail, and each got what the other was to get.
-    """
-    wanted: dict[bytes, int] = {}
-    for number, example in enumerate(examples):
-        if example.kind == PAYLOAD and len(example.expected) >= _TELLING_BYTES:
-            wanted.setdefault(example.expected, number)
-    return {
-        number: wanted[example.got]
-        for number, example in enumerate(examples)
-        if example.kind == PAYLOAD and wanted.get(example.got, number) != number
-    }
-
-
-def _counterexample(case: Case, examples: Sequence[Violation], crossed: Mapping[int, int]) -> dict[str, Any]:
-    """Show a crossed reply if there is one, and preferably one of a pair."""
-    number = next((number for number in crossed if crossed[number] in crossed), next(iter(crossed), 0))
-    violation = examples[number]
-    example = _example(case, violation)
-    sentence = f"{violation.operation} at {example['at_s']:.3f} s: {violation.kind}"
-    if violation.detail:
-        sentence += f", {violation.detail}"
-    if violation.request_id is not None:
-        sentence += f" (request {violation.request_id})"
-    if number in crossed:
-        other = examples[crossed[number]]
-        sentence += f": it is the reply to request {other.request_id}"
-        swapped = crossed.get(crossed[number]) == number
-        sentence += ", which received this request's reply: replies swapped" if swapped else ": replies crossed"
-    return {"kind": violation.kind, "sentence": sentence, "operations": [], "violation": example, "fault": None}

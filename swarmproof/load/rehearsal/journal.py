@@ -421,7 +421,7 @@ class Journal:
 
         def noting(*arguments: Any) -> Any:
             traffic = self._actor.traffic
-            traffic.begin_request(client.payload_of(arguments[-1]) if client else arguments[-1])
+            traffic.begin_request(client.payload_with_id(*arguments) if client else arguments[-1])
             result = encode(*arguments)
             if client and not _is_websocket(client.connection.session):  # a masked frame could not be redacted
                 traffic.note_encoded(result[1])

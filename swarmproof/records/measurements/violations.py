@@ -9,6 +9,8 @@ from pathlib import Path
 from typing import Any
 
 from swarmproof.core.redaction import redact, redact_bytes
+from swarmproof.core.redaction.credentials import Credentials
+from swarmproof.core.redaction.patterns import hide
 from swarmproof.core.yielding import interruptible
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.records.storage.appending import Appender
@@ -37,10 +39,12 @@ INFORMATIONAL = frozenset({LATE, NOTIFICATION, WITHOUT_SETUP})
 UNRELATED_TO_SETUP = INFORMATIONAL | {DUPLICATE, CROSSED}
 
 #: Examples kept of each kind: enough to see the pattern, bounded whatever the server does.
+#: The first of each operation is kept in any case.
 EXAMPLES_PER_KIND = 100
 
-#: Bytes kept of an expected or received payload.
+#: Bytes kept of a sent, expected or received payload.
 EXAMPLE_BYTES = 256
+_PAYLOADS = ("sent", "expected", "got")
 
 
 @dataclass(slots=True)
@@ -56,6 +60,8 @@ class Violation:
     got: bytes = b""
     at_ns: int = 0
     process: str = ""
+    #: The request, if the client shows it. `expected` is then a part of the right reply, or empty.
+    sent: bytes = b""
 
 
 class ViolationLog:
@@ -80,28 +86,33 @@ class ViolationLog:
         expected: bytes = b"",
         got: bytes = b"",
         at_ns: int | None = None,
+        sent: bytes = b"",
     ) -> None:
         """Count one violation of ``kind`` (a constant of this module) seen by ``operation``."""
         operation = redact(operation)
         self.counts[kind, operation] += 1
         self._dirty = True
-        if self._per_kind[kind] >= EXAMPLES_PER_KIND:
+        if self._per_kind[kind] >= EXAMPLES_PER_KIND and self.counts[kind, operation] > 1:
             return
         self._per_kind[kind] += 1
+        # A reply may quote a credential of its request without its name.
+        credentials = Credentials.of_request((), (), [sent]) if sent else Credentials()
+        detail = redact(str(detail))
         violation = Violation(
             kind,
             operation,
-            redact(str(detail)),
+            hide(detail, credentials.find_quoted(detail)),
             request_id,
             redact(str(connection)),
-            _excerpt(expected),
-            _excerpt(got),
+            _excerpt(expected, credentials),
+            _excerpt(got, credentials),
             time.monotonic_ns() if at_ns is None else at_ns,
             self._process,
+            _excerpt(sent, credentials),
         )
         self.examples.append(violation)
         if self._file:
-            line = asdict(violation) | {"expected": violation.expected.hex(), "got": violation.got.hex()}
+            line = asdict(violation) | {side: getattr(violation, side).hex() for side in _PAYLOADS}
             self._file.write(json.dumps(line).encode() + b"\n")
             self.flush()
 
@@ -119,9 +130,13 @@ class ViolationLog:
             self._file = None
 
 
-def _excerpt(payload: bytes) -> bytes:
+def _excerpt(payload: bytes, credentials: Credentials) -> bytes:
     """More is searched than kept, because the cut may fall within a secret."""
-    return redact_bytes(bytes(payload[: 4 * EXAMPLE_BYTES]))[:EXAMPLE_BYTES]
+    searched = bytes(payload[: 4 * EXAMPLE_BYTES])
+    masked = bytearray(redact_bytes(searched))
+    for start, end in credentials.find_quoted(searched.decode("latin-1")):
+        masked[start:end] = b"*" * (end - start)
+    return bytes(masked[:EXAMPLE_BYTES])
 
 
 def read_violations(run: RunDirectory) -> tuple[Counter[tuple[str, str]], list[Violation]]:
@@ -171,7 +186,7 @@ def _counts(rows: Any) -> Counter[tuple[str, str]]:
 def _example(line: dict[str, Any]) -> Violation:
     """Errors: ValueError, TypeError, KeyError, AttributeError for what is none."""
     values = {item.name: line[item.name] for item in fields(Violation) if item.name in line}
-    values |= {side: redact_bytes(bytes.fromhex(line.get(side, ""))) for side in ("expected", "got")}
+    values |= {side: redact_bytes(bytes.fromhex(line.get(side, ""))) for side in _PAYLOADS}
     values |= {
         name: redact(text) for name in ("operation", "detail", "connection") if isinstance(text := line.get(name), str)
     }

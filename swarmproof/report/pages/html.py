@@ -212,7 +212,7 @@ def _counterexample(contents: Contents) -> dict[str, object]:
         for operation in example.operations
     ]
     return {
-        "sentence": example.sentence,
+        "sentences": [example.sentence, *example.others],
         "diagram": transaction_cycle(example) or timeline(example),
         "columns": ["operation", "client", "node", "time from start", *(["time from fault"] if fault else [])],
         "rows": rows,

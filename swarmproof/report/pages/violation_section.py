@@ -1,5 +1,6 @@
 """The report's sections on protocol violations, and on unexpected replies that are none."""
 
+from collections.abc import Sequence
 from typing import Final
 
 from swarmproof.records.examples.exchange import safe_text
@@ -21,7 +22,7 @@ def _section(contents: Contents, *, are_violations: bool) -> str:
     kinds = {kind for kind, _ in contents.violations if (kind not in INFORMATIONAL) == are_violations}
     if not kinds:
         return ""
-    examples = [example for example in contents.examples if example.kind in kinds][:_EXAMPLES]
+    examples = _of_each_row([example for example in contents.examples if example.kind in kinds])
     return render(
         "violations.html",
         are_violations=are_violations,
@@ -32,5 +33,12 @@ def _section(contents: Contents, *, are_violations: bool) -> str:
     )
 
 
+def _of_each_row(examples: Sequence[Violation]) -> list[Violation]:
+    """Return the first ones, in order of time. A frequent kind or operation does not displace the others."""
+    firsts = {(example.kind, example.operation): place for place, example in reversed(list(enumerate(examples)))}
+    places = list(dict.fromkeys([*sorted(firsts.values()), *range(len(examples))]))[:_EXAMPLES]
+    return [examples[place] for place in sorted(places)]
+
+
 def _payloads(example: Violation) -> list[str]:
-    return [safe_text(data, _EXAMPLE_CHARS) for data in (example.expected, example.got)]
+    return [safe_text(data, _EXAMPLE_CHARS) for data in (example.sent, example.expected, example.got)]

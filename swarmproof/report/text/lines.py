@@ -142,7 +142,7 @@ def because_lines(example: Counterexample) -> list[Line]:
     """A counterexample: its sentence, and the operations that prove it."""
     if not example.sentence:
         return []
-    lines = [("bold red", labelled("because", example.sentence))]
+    lines = [("bold red", labelled("because", sentence)) for sentence in (example.sentence, *example.others)]
     fault = example.fault
     rows = example.operations
     width = max((len(operation_line(operation)) for operation in rows), default=0)

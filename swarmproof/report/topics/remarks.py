@@ -56,7 +56,7 @@ def remarks_of(contents: Contents, result: Result, untold: Sequence[Finding] = (
         "exit": [result.exit_note],
         "originals": kept_originals(contents),
         "leftover": [_left_behind(contents)],
-        "example": [_example(contents, problems)],
+        "example": _examples(contents, problems),
         "reply": [_reply_before_exception(contents)] if is_script_blamed else [],
         "failed": [] if are_failures_stated else _failed_requests(contents, 2 if problems or has_other_failures else 1),
         "redirect": [*islice(bad_redirects(contents), 2), other_pages(contents, noted)],
@@ -98,17 +98,18 @@ def _left_behind(contents: Contents) -> str:
     return f"{some(total, 'object')} could not be deleted: {', '.join(paths)}{more}"
 
 
-def _example(contents: Contents, problems: Sequence[Finding]) -> str:
+def _examples(contents: Contents, problems: Sequence[Finding]) -> list[str]:
     """The proof of the worst violation that has one. That of an assert would only repeat its finding."""
     violated = {check.name: check for check in contents.stored.checks if check.verdict == INVALID}
     for check in (violated[finding.check] for finding in problems if finding.check in violated):
         if check.race.race and check.race.requests:
-            return f"at once, {' and '.join(check.race.requests)}; then {check.race.result}"
+            return [f"at once, {' and '.join(check.race.requests)}; then {check.race.result}"]
         if check.counterexample and check.counterexample.kind != "failed assert":
             # verdict.json also hides the values that only look like secrets, and counterexample.json does not.
             is_same = redact(contents.example.sentence) == check.counterexample.sentence
-            return (contents.example if is_same else check.counterexample).sentence
-    return ""
+            example = contents.example if is_same else check.counterexample
+            return [example.sentence, *example.others]
+    return []
 
 
 def _failed_requests(contents: Contents, shown: int) -> list[str]:

@@ -51,7 +51,22 @@ def test_wrong_replies_are_told_of_all_replies(tmp_path: Path) -> None:
     log.add(kinds.MISSING, "envelope echo")
     log.close()
     reason = judge(run).check("protocol").reason
-    assert reason == "40 × reply with an unknown id, 1 × missing reply, in 60 replies"
+    assert reason == "40 × reply with an unknown id (unasked reply), 1 × missing reply (envelope echo), in 60 replies"
+
+
+def test_each_request_name_has_an_example_with_its_request(tmp_path: Path) -> None:
+    run, payload = a_run(tmp_path, answered()), bytes(range(200))
+    log = ViolationLog(run.violations_dir / "w.jsonl", "w")
+    for _ in range(kinds.EXAMPLES_PER_KIND + 5):
+        log.add(kinds.PAYLOAD, "envelope echo", sent=payload, expected=payload, got=payload[:150] + b"\xff")
+    log.add(kinds.PAYLOAD, "rpc add", sent=b'{"a":20,"b":22}', expected=b'{"result":42}', got=b'{"result":43}')
+    log.close()
+    check = judge(run).check("protocol")
+    assert check.reason.startswith("105 × payload mismatch (envelope echo), 1 × payload mismatch (rpc add), in")
+    assert payload[148:153].hex() in check.counterexample["sentence"]
+    assert f"{payload[148:150].hex()}ff" in check.counterexample["sentence"]
+    (other,) = check.counterexample["others"]
+    assert other.endswith('sent {"a":20,"b":22}; expected {"result":42}; got {"result":43}')
 
 
 def test_what_was_unanswered_in_the_end_is_told(tmp_path: Path) -> None:

@@ -113,4 +113,4 @@ def test_a_method_that_the_server_does_not_have_is_named_so() -> None:
         assert user.client.error_test() is None
         assert user.client.get_time() is None
         text = "rpc error -32601: the server has no such method"
-        assert told.bad == {("error_test", text): 1, ("get_time", text): 1}
+        assert told.bad == {("error_test", "payload mismatch"): 1, ("get_time", text): 1}
