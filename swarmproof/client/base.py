@@ -336,7 +336,9 @@ class Client(BaseClient):
                     break
                 first_call_ns = first_call_ns or call.call_ns
                 call, reply = _NOT_SENT, None
-                gevent.sleep(min(BUSY_BACKOFF_S * 2**busy, BUSY_BACKOFF_MAX_S))
+                pause_s = min(BUSY_BACKOFF_S * 2**busy, BUSY_BACKOFF_MAX_S)
+                life.recording.awaits_retry(name, failure, pause_s)
+                gevent.sleep(pause_s)
                 busy += 1
                 life.recording.resends(name, failure)
         except RequestFailure as caught:

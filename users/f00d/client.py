@@ -261,6 +261,7 @@ class F00DClient(CheckingClient):
 
     def _before_retry(self, state: Any) -> None:
         self.recording.resends(TOGGLE, state.outcome.exception())
+        self.recording.awaits_retry(TOGGLE, state.outcome.exception(), state.upcoming_sleep)
         timed_out = isinstance(state.outcome.exception(), ReplyTimeout)
         self.metrics.retransmit(TIMEOUT if timed_out else CONNECTION_FAILED)
 

@@ -404,7 +404,11 @@ class KvClient(BaseClient):
                 return None
             choice = choice or NodeChoice(cluster.nodes)
             is_busy = reply is not None and reply.result == BUSY
-            if is_busy or not choice.note_failure(node):
+            pauses = is_busy or not choice.note_failure(node)
+            if pauses or isinstance(attempts.failure, ReplyTimeout):
+                recording, name = attempts.read_as or (self.recording, op)
+                recording.awaits_retry(name, attempts.failure, pause_s * pauses)
+            if pauses:
                 gevent.sleep(pause_s)
                 pause_s = min(pause_s * 2, NO_LEADER_PAUSE_MAX_S)
             node = choice.choose() if attempts.anywhere else cluster.leader_to_retry(choice)

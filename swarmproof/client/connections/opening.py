@@ -18,7 +18,7 @@ from gevent.event import AsyncResult
 
 from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.transport import Endpoint, TlsFilter, dial, raw_socket
-from swarmproof.client.recording.failures import ConnectFailed, SessionRefused
+from swarmproof.client.recording.failures import ConnectFailed, ConnectTimeout, SessionRefused
 from swarmproof.client.recording.servers_words import servers_words
 from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.core.units import NS_PER_S
@@ -58,7 +58,7 @@ def open_once(endpoint: Endpoint, session: ProtocolSession, timeout_s: float) ->
     replies: list[Any] = []
     left_s = timeout_s - (monotonic_ns() - started_ns) / NS_PER_S
     try:
-        with gevent.Timeout(max(left_s, MIN_TIMEOUT_S), ConnectFailed("the opening handshake timed out")):
+        with gevent.Timeout(max(left_s, MIN_TIMEOUT_S), ConnectTimeout("the opening handshake timed out")):
             _shake_hands(sock, tls, session, replies)
         return Opened(raw_socket(sock), tls, replies)
     finally:

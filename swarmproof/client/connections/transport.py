@@ -19,7 +19,7 @@ import gevent.socket
 from gevent import Timeout
 
 from swarmproof.client.connections.dialling import connect_to, connect_to_any
-from swarmproof.client.recording.failures import CertificateRefused, ConnectFailed
+from swarmproof.client.recording.failures import CertificateRefused, ConnectFailed, ConnectTimeout
 from swarmproof.core.network.addresses import format_address
 from swarmproof.core.network.tls_errors import NOT_TLS_REASONS
 from swarmproof.protocols.websocket_events import MAX_MESSAGE_BYTES
@@ -184,7 +184,7 @@ def dial(
     `context`: TLS other than by `ca_file`. `via`: a proxy to connect to instead; `tunnel` asks it the way, before TLS.
     `protocols` are offered by ALPN. `on_connected` is called when only the TLS handshake is left.
     """
-    limit = Timeout(timeout_s, ConnectFailed("connecting timed out"))
+    limit = Timeout(timeout_s, ConnectTimeout("connecting timed out"))
     sock = None
     try:
         with limit:

@@ -125,6 +125,7 @@ class Slots:
             return
         request.tries += 1
         connection.recording.resends(request.name, failure)
+        connection.recording.awaits_retry(request.name, failure, delay_s)
         self._backing_off.add(request)
         self._engine.at(now_ns + int(delay_s * NS_PER_S), partial(self._retry, request))
 

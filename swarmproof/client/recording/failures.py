@@ -6,6 +6,7 @@
     │   └── OnlyOtherIds   nothing but a reply with a wrong id
     ├── ConnectionLost     the stream ended while the request was under way
     ├── ConnectFailed      there was no connection to send it on
+    │   ├── ConnectTimeout the server did not react in time
     │   ├── CertificateRefused  the server's certificate failed verification
     │   ├── SessionRefused the server ended it during its protocol's handshake, as after a wrong token
     │   └── SetupFailed    there was one, but its `on_connect` failed
@@ -89,6 +90,10 @@ class ConnectFailed(RequestFailure):
     """No connection could be made: the request was never sent."""
 
     lacks_connection = True
+
+
+class ConnectTimeout(ConnectFailed):
+    """The server neither completed the connection in time, nor refused it."""
 
 
 class CertificateRefused(ConnectFailed):

@@ -25,7 +25,14 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 from gevent import Timeout, getcurrent
 
 from swarmproof.client.recording.breakers import breaker_of
-from swarmproof.client.recording.failures import ConnectFailed, RequestFailure, ScriptTimeout, UserCodeRaised
+from swarmproof.client.recording.failures import (
+    ConnectFailed,
+    ConnectTimeout,
+    ReplyTimeout,
+    RequestFailure,
+    ScriptTimeout,
+    UserCodeRaised,
+)
 from swarmproof.client.recording.start_requests import StartRequests
 from swarmproof.client.recording.statistics import Statistics, Tally, statistics_of
 from swarmproof.client.recording.stray import Stray
@@ -71,6 +78,8 @@ EPOCH_OFFSET_S: Final = time.time() - monotonic_ns() / NS_PER_S
 
 
 UNASKED: Final = "unasked reply"
+#: Bounds the seconds that are recorded of a pause before a retry, which doubles with each attempt.
+_MAX_PAUSE_S: Final = 3600
 #: Until a recording has found its user's. It is never told of a reply, so that its `working` stays empty.
 _NO_SERVICE: Final = UserService.unrecorded()
 _UNRECORDED: Final = UserService.unrecorded()
@@ -518,6 +527,17 @@ class Recording:
     def resends(self, name: str, failure: BaseException) -> None:
         """Report that the client repeats a request after this failure, which is then in no statistics."""
         observe_resend(self.operation(name), f"an attempt failed ({failure})")
+
+    @bookkeeping
+    def awaits_retry(self, name: str, failure: BaseException | None, pause_s: float) -> None:
+        """Report that the client pauses before it repeats a request, so that this is not taken for a hang."""
+        evidence, now_ns = recorder.evidence, monotonic_ns()
+        if isinstance(failure, ReplyTimeout | ConnectTimeout):
+            counts = evidence.retried_timeouts
+        else:
+            counts = evidence.retried_connects if isinstance(failure, ConnectFailed) else evidence.retried_failures
+        until_ns = now_ns + int(min(pause_s, _MAX_PAUSE_S) * NS_PER_S)
+        counts[self.operation(name)].update(range(now_ns // NS_PER_S, until_ns // NS_PER_S + 1))
 
     def goes_one_way(self, name: str, return_ns: int = 0) -> None:
         """Count a send that expects no reply, so that its success and its time are not taken for a reply's."""

@@ -23,6 +23,7 @@ from swarmproof.judge.kinds import (
     OUTAGE,
     UNPROVEN_RECOVERY,
 )
+from swarmproof.judge.outages.availability import HANGS_S
 from swarmproof.judge.outages.decision.rule import Reason, State
 from swarmproof.judge.outages.detection import Impact, Outage
 from swarmproof.judge.outages.ending import LATE_WATCH_S
@@ -221,10 +222,12 @@ def _short_timeout(impact: Impact) -> str:
 
 def _last_symptom(case: Case, outage: Outage) -> str:
     """Such as `still failed`. A request that hung may also have failed, when its client or a proxy gave up."""
-    symptom = symptom_of(case, outage.incidents[-1]) if outage.incidents else HUNG
+    symptom = HUNG
+    for incident in outage.incidents[-1:]:
+        symptom = symptom_of(case, incident, incident.last_s - HANGS_S)
     if symptom == HUNG and outage.failed:
         return "still hung or failed"
-    return f"still {symptom}" if symptom in (FAILED, HUNG, REFUSED) else "still got no reply"
+    return f"still {symptom}" if symptom.startswith((FAILED, HUNG, REFUSED)) else "still got no reply"
 
 
 def logout_in(case: Case, impact: Impact, outage: Outage) -> Message | None:

@@ -1,6 +1,7 @@
 """The figures on the recovery time that the liveness check stores for the reports."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 from itertools import pairwise
 
 from swarmproof.judge.case import Case
@@ -8,13 +9,20 @@ from swarmproof.judge.checks.availability import unplanned_outages
 from swarmproof.judge.checks.availability.reconnections import continued_drops
 from swarmproof.judge.checks.availability.recovery_time import recoveries_of, recovery_of
 from swarmproof.judge.checks.availability.slowdowns import raised_medians
+from swarmproof.judge.checks.availability.symptoms import is_hang
 from swarmproof.judge.outages.baseline import IN_A_ROW
 from swarmproof.judge.outages.decision.rule import State
-from swarmproof.judge.outages.detection import RELAPSE_S, Impact
+from swarmproof.judge.outages.detection import RELAPSE_S, Impact, Outage
 from swarmproof.judge.outages.impact import Outages
-from swarmproof.judge.outages.periods import TOO_RARE
+from swarmproof.judge.outages.periods import HUNG, TOO_RARE
 from swarmproof.judge.outages.recovery import RecoveryTime
 from swarmproof.records.measurements.latency import OK
+
+
+def _only_retried(case: Case, outage: Outage) -> bool:
+    """Whether its slow failures were slow only because their clients paused between attempts."""
+    waits = [replace(incident, symptom=HUNG) for incident in outage.incidents]
+    return bool(waits) and not any(is_hang(case, incident) for incident in waits)
 
 
 def recovery_time_of(case: Case, *, is_decided: bool) -> RecoveryTime:
@@ -26,6 +34,7 @@ def recovery_time_of(case: Case, *, is_decided: bool) -> RecoveryTime:
         for impact in case.impacts
         if not impact.fault.traits.acts_in_turn
         for outage in impact.outages.values()
+        if outage.timed_out_s and not _only_retried(case, outage)
     )
     faults = recoveries_of(case)
     lengths_s = [round(outage.length_s, 4) for outage in case.unplanned_outages]

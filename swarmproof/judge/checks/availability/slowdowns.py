@@ -15,6 +15,7 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability.fault_words import end_in_words
 from swarmproof.judge.checks.availability.longer_runs import how_to_decide
 from swarmproof.judge.checks.availability.outages import late_recovery
+from swarmproof.judge.checks.availability.symptoms import ended_in_retries
 from swarmproof.judge.checks.delivery.empty_feeds import empty_feeds
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds import LASTING_SLOWDOWN, OPEN_SLOWDOWN
@@ -78,6 +79,7 @@ def raised_medians(case: Case) -> list[RaisedMedian]:
     )
     of_events = (median for impact in case.impacts or case.outages.aftermaths for median in impact.raised_medians)
     by_name = {median.name: median for median in (*of_steps, *of_events)}
+    by_name = {name: median for name, median in by_name.items() if not ended_in_retries(case, name)}
     return sorted(by_name.values(), key=lambda median: median.usual_s / median.final_s)
 
 

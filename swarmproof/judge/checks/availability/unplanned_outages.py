@@ -10,7 +10,7 @@ from swarmproof.core.units import to_ns
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.accounting import Accounting
 from swarmproof.judge.checks.availability.longer_runs import run_until
-from swarmproof.judge.checks.availability.symptoms import are_overloaded, are_rejected, names_of, symptom_of
+from swarmproof.judge.checks.availability.symptoms import are_overloaded, are_rejected, is_hang, names_of, symptom_of
 from swarmproof.judge.kinds import (
     FAILED_REQUESTS,
     LASTING_OUTAGE,
@@ -102,8 +102,10 @@ def _unexcused_s(case: Case, incident: Incident) -> float:
 
 def describe_incident(case: Case, incident: Incident) -> str:
     name = in_words(incident.name)
-    if incident.is_doubtful or incident.is_suspicion:
+    if incident.is_doubtful:
         return f"{name} {incident.sign_text}"
+    if incident.is_suspicion:
+        return f"{name} {symptom_of(case, incident)}"
     if incident.symptom == IDLE:
         return f"a stream of {name} was stalled or idle until the load ended"
     if incident.symptom == STALLED:  # its client cannot know whether the server had anything to send
@@ -160,7 +162,7 @@ def rows(case: Case, incidents: Sequence[Incident]) -> list[dict[str, Any]]:
     return [
         {
             "name": one.name,
-            "symptom": one.symptom,
+            "symptom": FAILED if one.symptom == HUNG and not is_hang(case, one) else one.symptom,
             "from_s": round(max(0.0, case.seconds(to_ns(one.begin_s))), 3),
             "to_s": round(case.seconds(to_ns(one.end_s)), 3),
             "at_least_s": round(one.at_least_s, 3),

@@ -41,7 +41,14 @@ from swarmproof.records.service.reply_gaps import ReplyGaps
 from swarmproof.records.service.routes import Redirects
 
 _ROLES: Final = tuple(Role)
-_BY_OPERATION_AND_SECOND: Final = ("overloads", "rejections", "unasked")
+_BY_OPERATION_AND_SECOND: Final = (
+    "overloads",
+    "rejections",
+    "unasked",
+    "retried_connects",
+    "retried_failures",
+    "retried_timeouts",
+)
 #: A word in a key of `Evidence.acknowledged_by`: a redirect led to those servers.
 REDIRECTED: Final = "redirected"
 
@@ -100,6 +107,11 @@ class Evidence:
         self.rejections: defaultdict[str, Counter[int]] = defaultdict(Counter)
         #: Operation -> by monotonic second, the failures that the server put down to its rate limit or capacity.
         self.overloads: defaultdict[str, Counter[int]] = defaultdict(Counter)
+        #: Operation -> by monotonic second, the requests that waited for their client's next attempt: after it could
+        #: not connect, after another failure, and after a timeout. Empty up to release 0.7.0.
+        self.retried_connects: defaultdict[str, Counter[int]] = defaultdict(Counter)
+        self.retried_failures: defaultdict[str, Counter[int]] = defaultdict(Counter)
+        self.retried_timeouts: defaultdict[str, Counter[int]] = defaultdict(Counter)
         #: Operation -> how many of its failures had a 2xx status, as after `response.failure()`.
         self.rejected_replies: Counter[str] = Counter()
         #: Operation -> how many of its successes were redirects to an unrelated page; and the first such paths.

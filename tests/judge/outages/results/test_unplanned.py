@@ -1,12 +1,16 @@
 """Outages that no fault caused."""
 
+from dataclasses import replace
+
 import pytest
 
 from swarmproof.judge import kinds
 from swarmproof.judge.checks.availability import unplanned_outages
+from swarmproof.judge.checks.availability.slowdowns import raised_medians
+from swarmproof.judge.checks.availability.symptoms import REFUSED, symptom_of
 from swarmproof.judge.outages.charts import MAX_PERIODS
 from swarmproof.judge.outages.doubts import Doubt, DoubtKind
-from swarmproof.judge.outages.periods import HUNG, IDLE, SILENT, STALLED
+from swarmproof.judge.outages.periods import FAILED, HUNG, IDLE, SILENT, STALLED
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.load_kinds import NOT_RECONNECTED
 from tests.judge.outages.results.cases import (
@@ -99,6 +103,44 @@ def test_earlier_refusals_do_not_excuse_a_hang():
 def test_requests_that_wait_for_a_refused_connection_did_not_hang(dial, symptom):
     case = recorded(Sent(CALL), Sent(dial, 5, 8, fails=(5, 8), role=Role.CONNECT), faults=[])
     assert symptom in observed(case, incident(5, 8, HUNG, CALL))[1]
+
+
+@pytest.mark.parametrize(
+    ("takes_s", "retried", "symptom"),
+    [
+        (0.3, {"connects": range(5, 12)}, REFUSED),
+        (4, {"connects": range(5, 16)}, REFUSED),
+        (0.3, {"failures": range(5, 12)}, FAILED),
+        (0.3, {"failures": [5], "connects": range(5, 12)}, REFUSED),
+        (3.3, {"timeouts": range(6, 14)}, HUNG),
+        (3.3, {}, HUNG),
+        (3.3, {"connects": [1, 25]}, HUNG),
+        (3.3, {"connects": [5, 6]}, f"{HUNG} or {REFUSED}"),
+        (0.3, {"connects": range(5, 12), "timeouts": [9]}, f"{HUNG} or {REFUSED}"),
+    ],
+)
+def test_only_a_wait_for_the_server_is_a_hang(takes_s, retried, symptom):
+    case = recorded(Sent(CALL, end_s=5), Sent(CALL, 5, 12, fails=(5, 12), takes_s=takes_s), faults=[])
+    for cause, seconds in retried.items():
+        getattr(case.latency.evidence, f"retried_{cause}")[CALL].update(START_S + at_s for at_s in seconds)
+    found = incident(5, 12, HUNG, CALL)
+    assert symptom_of(case, found) == symptom
+    assert unplanned_outages.describe_incident(case, replace(found, is_suspicion=True)) == f"{CALL} {symptom}"
+    assert unplanned_outages.rows(case, [found])[0]["symptom"] == (HUNG if HUNG in symptom else FAILED)
+
+
+@pytest.mark.parametrize(("retries_per_s", "is_slower"), [(0, True), (1, True), (5, False)])
+def test_the_pause_before_a_retry_is_no_slower_server(retries_per_s, is_slower):
+    case = recorded(Sent(CALL, end_s=15), Sent(CALL, 15, takes_s=0.3), faults=[])
+    case.latency.evidence.retried_failures[CALL].update(dict.fromkeys(range(START_S + 15, START_S + 30), retries_per_s))
+    assert bool(raised_medians(case)) == is_slower
+
+
+def test_a_server_that_hangs_after_its_restart_is_not_said_to_refuse_connections():
+    refusals = Sent(DIAL, 5, 8, fails=(5, 8), role=Role.CONNECT)
+    case = recorded(Sent(CALL, end_s=5), refusals, Sent(CALL, 5, 20, fails=(5, 20), takes_s=5), faults=[])
+    found = incident(5, 20, HUNG, CALL)
+    assert (symptom_of(case, found), symptom_of(case, found, START_S + 19)) == (f"{HUNG} or {REFUSED}", HUNG)
 
 
 @pytest.mark.parametrize(
