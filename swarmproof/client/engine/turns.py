@@ -4,16 +4,20 @@ A connection has as many slots as `--depth` says. A slot is free when its reques
 which requests may go at once (each by the time that it was meant to go) and keeps the others until their time
 comes, when it calls `connection.go`.
 
-Closed load: a slot's next request is meant to go when the last has ended and the think time is over. Open load:
-when the next arrival of the schedule is due (`swarmproof.load.scheduling`), whether or not a slot is free then.
+Closed load: a slot's next request is meant to go when it wakes from its think time, or without one when the last has
+ended (see `scheduling.timing.pace`). Open load: when the next arrival of the schedule is due, whether or not a slot is
+free then.
 """
 
 from collections.abc import Callable
+from functools import partial
+from time import monotonic_ns
 from typing import TYPE_CHECKING, Any, Protocol
 
 from swarmproof.core.units import NS_PER_S
-from swarmproof.load.locust_adapter.users import never_thinks
+from swarmproof.load.locust_adapter.users import never_thinks, pacing_s
 from swarmproof.load.scheduling.timing.arrival_queue import ARRIVAL_QUEUE
+from swarmproof.load.tracking.own_lateness import LateWaking, own_lateness
 from swarmproof.load.tracking.recorder import recorder
 
 if TYPE_CHECKING:
@@ -42,10 +46,11 @@ class Turns(Protocol):
 class ClosedTurns:
     """Think times: `wait_time` as Locust has it, a function of the user that gives seconds."""
 
-    def __init__(self, engine: Engine, think_s: Callable[[], float], instant: bool) -> None:
-        self.instant = instant
+    def __init__(self, engine: Engine, user: User) -> None:
+        self.instant = never_thinks(type(user))
         self._engine = engine
-        self._think_s = think_s
+        self._think_s: Callable[[], float] = user.wait_time
+        self._waking = LateWaking(type(user).__name__, pacing_s(user))
 
     def first(self, connection: EngineConnection, slots: int, now_ns: int) -> list[int]:
         return [now_ns] * slots
@@ -55,27 +60,30 @@ class ClosedTurns:
             return [now_ns] * slots
         at_once = []
         for _ in range(slots):
-            think_ns = int(self._think_s() * NS_PER_S)
-            if think_ns <= 0:
-                at_once.append(now_ns)
+            think_s = self._think_s()
+            if own_lateness.is_saturated and self._waking.period_ns:
+                self._waking.begin_think_time(think_s)
+            if think_s > 0:
+                due_ns = now_ns + int(think_s * NS_PER_S)
+                recorder.think_ns += due_ns - now_ns
+                self._engine.at(due_ns, partial(self._go, connection, due_ns))
             else:
-                recorder.think_ns += think_ns
-                self._engine.at(now_ns + think_ns, _Later(connection, now_ns + think_ns))
+                at_once.append(self._wake(connection, now_ns))
         return at_once
+
+    def _go(self, connection: EngineConnection, due_ns: int) -> None:
+        connection.go([(self._wake(connection, due_ns), None)])
+
+    def _wake(self, connection: EngineConnection, due_ns: int) -> int:
+        """End a think time that should have ended at `due_ns`. Returns the time."""
+        now_ns = monotonic_ns()
+        recorder.think_ns += now_ns - due_ns
+        if own_lateness.is_saturated:
+            self._waking.add(now_ns - due_ns, connection.slots.depth)
+        return now_ns
 
     def stopped(self, connection: EngineConnection, unsent: int) -> None:
         pass  # whoever still thinks is not heard any more (`EngineConnection.go`)
-
-
-class _Later:
-    __slots__ = ("_connection", "_due_ns")
-
-    def __init__(self, connection: EngineConnection, due_ns: int) -> None:
-        self._connection = connection
-        self._due_ns = due_ns
-
-    def __call__(self) -> None:
-        self._connection.go([(self._due_ns, None)])
 
 
 class OpenTurns:
@@ -116,4 +124,4 @@ def turns_of(engine: Engine, user: User) -> Turns:
     load = ARRIVAL_QUEUE.get(user.environment)
     if load is not None:
         return OpenTurns(load)
-    return ClosedTurns(engine, user.wait_time, instant=never_thinks(type(user)))
+    return ClosedTurns(engine, user)

@@ -18,6 +18,7 @@ from swarmproof.judge.checks.delivery.lag import (
     was_bottleneck,
     was_held_up,
 )
+from swarmproof.judge.checks.delivery.late_waking import LostTasks, lost_tasks
 from swarmproof.judge.checks.delivery.lateness import large_lateness
 from swarmproof.judge.checks.delivery.missed_arrivals import is_backlog, missed_arrivals
 from swarmproof.judge.checks.delivery.queues import is_held_by_queue
@@ -73,6 +74,7 @@ class _Delivery:
     long_stalls: int
     #: The generator's share of the response times, if that is large.
     lateness_share: float | None
+    lost_tasks: LostTasks | None
 
 
 def assess(case: Case) -> Assessment | None:
@@ -107,6 +109,7 @@ def _delivery(case: Case) -> _Delivery:
         blocked=blocked_text(latency.evidence) if latency is not None else "",
         long_stalls=len(long_stalls(latency)),
         lateness_share=late.share if late else None,
+        lost_tasks=lost_tasks(latency, load) if latency else None,
     )
 
 
@@ -152,6 +155,7 @@ def _evidence(case: Case, delivery: _Delivery) -> dict[str, Any]:
         "blocked_users": sum(count for count, _ in known.blocked.values()) if delivery.blocked else 0,
         "long_stalls": delivery.long_stalls,
         "lateness_share": round(delivery.lateness_share or 0, 2),
+        "lost_task_share": delivery.lost_tasks and round(delivery.lost_tasks.share, 2),
     }
     return {**always, **load.generator_figures(), **{name: value for name, value in if_any.items() if value}}
 
@@ -177,6 +181,8 @@ def _reason(load: LoadInfo, delivery: _Delivery) -> str:
         return f"the generator dropped only {_kept_by_outage(delivery.dropped)}" + (f", but {advice}" if advice else "")
     if load.all_dropped > delivery.dropped:
         return "classes with a Load dropped arrivals, which the check `load` reports"
+    if delivery.lost_tasks:
+        return f"the generator {delivery.lost_tasks.text}"
     if advice:
         return f"no arrival was dropped{'' if load.lost_workers else ' and no worker lost'}, but {advice}"
     return _punctuality(load, delivery.long_stalls, is_often_late=delivery.lateness_share is not None)

@@ -15,11 +15,12 @@ from swarmproof.load.locust_adapter import patches
 from swarmproof.load.locust_adapter.listeners import ENDINGS
 from swarmproof.load.locust_adapter.task_lists import LAMBDA, is_task_set, task_name
 from swarmproof.load.locust_adapter.task_starts import can_pass_on, lateness_ns
-from swarmproof.load.locust_adapter.users import note_stopped_users
+from swarmproof.load.locust_adapter.users import note_stopped_users, pacing_s
 from swarmproof.load.locust_adapter.visits.whole_runs import begin_step, end_step, is_cut_off, run_task_set
 from swarmproof.load.tracking.exception_state import exception_state
 from swarmproof.load.tracking.greenlet_state import GreenletState, greenlet_state
 from swarmproof.load.tracking.internal_errors import bookkeeping
+from swarmproof.load.tracking.own_lateness import LateWaking
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.load.tracking.stream_life import is_counted
 from swarmproof.load.tracking.user_life import TaskLane, UserLife, count_diverted_block, fail_visit
@@ -51,7 +52,7 @@ def count_tasks(on_first_task: UserCallback, on_stop_user: UserCallback) -> None
             if life is None:
                 original(self, task)
                 return
-            lane = state.lane or _lane_of(getcurrent())
+            lane = state.lane or _begin_lane(state, life, self.user)
             if not is_function and is_task_set(task):
                 run_task_set(partial(original, self), self, task, life, lane)
                 return
@@ -111,10 +112,9 @@ def _begin_ns(state: GreenletState) -> int:
 
 
 @bookkeeping
-def _lane_of(greenlet: Any) -> TaskLane:
-    state = greenlet_state(greenlet)
-    if state.lane is None:
-        state.lane, state.runs_tasks = TaskLane(), True
+def _begin_lane(state: GreenletState, life: UserLife, user: User) -> TaskLane:
+    life.lanes += 1
+    state.lane, state.runs_tasks = TaskLane(waking=LateWaking(life.class_name, pacing_s(user))), True
     return state.lane
 
 

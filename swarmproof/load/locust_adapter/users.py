@@ -3,6 +3,7 @@
 import sys
 from collections.abc import Callable, Iterator
 from functools import cache, partial
+from time import monotonic_ns
 from traceback import walk_stack
 from typing import Any, ClassVar, Final, Literal
 from weakref import WeakSet
@@ -18,11 +19,13 @@ from locust.user.users import PytestUser
 from requests import RequestException
 
 from swarmproof.core.script_objects import attribute_of
+from swarmproof.core.units import NS_PER_S
 from swarmproof.load.locust_adapter import patches
 from swarmproof.load.locust_adapter.frames import calls_tasks
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.tracking.greenlet_state import greenlet_state
-from swarmproof.load.tracking.user_life import count_think_time
+from swarmproof.load.tracking.own_lateness import own_lateness
+from swarmproof.load.tracking.user_life import count_think_time, note_late_waking, note_pacing
 
 #: `User.stop` kills a waiting user at once. A running one becomes stopping, and may finish its task.
 RUNNING: Final = LOCUST_STATE_RUNNING
@@ -201,7 +204,7 @@ def never_thinks(user_class: Any) -> bool:
 
 def pacing_s(user: User) -> float:
     """Return the period of a user with `constant_pacing` or `constant_throughput`, and 0 for any other."""
-    return _argument_of("constant_pacing", getattr(user, "wait_time", None)) or 0.0
+    return _argument_of("constant_pacing", attribute_of(user, "wait_time")) or 0.0
 
 
 def _argument_of(factory: str, wait_time: Any) -> float | None:
@@ -229,8 +232,14 @@ def _paced(locust_sleep: Sleep, pace_class: type[Any]) -> Sleep:
         except Exception:  # as `attribute_of`, without a call for each task
             pace = None
         if not isinstance(pace, pace_class):  # a user class of somebody else's may have a `pace` of its own
+            has_pacing, began_ns = own_lateness.is_saturated and note_pacing(seconds), monotonic_ns()
             locust_sleep(self, seconds)
-        elif type(pace) is not pace_class and pace.wait_for_turn(has_steps_left(self) or _is_called_by_task()):
+            if own_lateness.is_saturated and (seconds > 0 or has_pacing):
+                note_late_waking(getcurrent(), monotonic_ns() - began_ns - int(seconds * NS_PER_S))
+            return
+        if not pace.follows_replies and own_lateness.is_saturated:
+            note_pacing(seconds)
+        if type(pace) is not pace_class and pace.wait_for_turn(has_steps_left(self) or _is_called_by_task()):
             pass
         elif seconds > 0 or not pace.has_yielded:
             pace.think(seconds)

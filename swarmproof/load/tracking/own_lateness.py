@@ -2,9 +2,12 @@
 
 An arrival that finds no free user waits for the server, and so does a user that connects. Only the part of such a wait
 in which the process was late is the generator's own, because the users were then kept from going on.
+
+A user that wakes late from a think time delays no request, but it runs fewer tasks. `LateWaking` records that loss.
 """
 
 from bisect import bisect_right
+from time import monotonic_ns
 from typing import Final
 
 from swarmproof.core.units import NS_PER_S, NS_PER_US
@@ -20,13 +23,15 @@ _MAX_PERIODS: Final = 20_000
 class OwnLateness:
     """The periods in which this process was late. Callers skip those up to `MIN_LATE_NS`, to save the call."""
 
-    __slots__ = ("_begins_ns", "_ends_ns", "_totals_ns", "next_read_ns", "unread_ns")
+    __slots__ = ("_begins_ns", "_ends_ns", "_totals_ns", "is_saturated", "next_read_ns", "unread_ns")
 
     def __init__(self) -> None:
         # Periods that do not overlap, each with the total length up to its end. The first is only a base.
         self._begins_ns, self._ends_ns, self._totals_ns = [0], [0], [0]
         #: A reader adds to `unread_ns`, and calls `note` only from `next_read_ns` on: late replies come in batches.
         self.unread_ns = self.next_read_ns = 0
+        #: Whether the process had no CPU time to spare in the last second. Only then is late waking recorded.
+        self.is_saturated = False
 
     @bookkeeping
     def note(self, since_ns: int, now_ns: int) -> None:
@@ -70,3 +75,38 @@ class OwnLateness:
 
 
 own_lateness: Final = OwnLateness()
+
+
+class LateWaking:
+    """Records the time that a user, or one of its lanes, loses by waking late.
+
+    With pacing, the next think time is shorter instead. Time is then lost only as far as a task overruns its period.
+    """
+
+    __slots__ = ("_class_name", "_cycle_ns", "_lanes", "_owed_ns", "period_ns")
+
+    def __init__(self, class_name: str, pacing_s: float = 0.0) -> None:
+        self._class_name, self.period_ns = class_name, pacing_s * NS_PER_S
+        self._cycle_ns = 0.0  # when the current task should have begun
+        self._owed_ns, self._lanes = 0, 1
+
+    @bookkeeping
+    def add(self, late_ns: int, lanes: int = 1) -> None:
+        """Note a late waking. `lanes` is the number of the user's lanes, each of which has a share of its time."""
+        self._lanes = lanes
+        if self.period_ns:
+            self._owed_ns += late_ns
+        else:
+            self._record(late_ns)
+
+    @bookkeeping
+    def begin_think_time(self, seconds: float) -> None:
+        now_ns = monotonic_ns()
+        if seconds <= 0:
+            self._record(min(self._owed_ns, now_ns - self._cycle_ns - self.period_ns))
+        self._owed_ns, self._cycle_ns = 0, now_ns + float(seconds) * NS_PER_S
+
+    def _record(self, lost_ns: float) -> None:
+        if lost_ns > 0:
+            account = recorder.evidence.load.classes[self._class_name]
+            account.overslept_us[monotonic_ns() // NS_PER_S] += int(lost_ns / self._lanes) // NS_PER_US

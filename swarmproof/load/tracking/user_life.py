@@ -13,6 +13,7 @@ from swarmproof.core.script_objects import attribute_of
 from swarmproof.core.units import NS_PER_S, NS_PER_US
 from swarmproof.load.tracking.greenlet_state import greenlet_state
 from swarmproof.load.tracking.internal_errors import bookkeeping, internal_errors
+from swarmproof.load.tracking.own_lateness import LateWaking
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.load.tracking.task_runs import TaskKey, TaskRuns, WholeRun
 from swarmproof.load.tracking.user_service import UserService
@@ -58,6 +59,7 @@ class TaskLane:
     task: str = ""
     #: The pass through a sequence that is going on.
     sequence: WholeRun | None = None
+    waking: LateWaking | None = None
 
 
 @dataclass(slots=True, eq=False)
@@ -70,6 +72,8 @@ class UserLife:
     #: The visitors of a slot share it.
     service: UserService
     tasks: int = 0
+    #: The greenlets that have begun to run its tasks.
+    lanes: int = 0
     has_start_request: bool = False
     #: Whether it has relied on a connection that lacked the requests of `on_start`.
     has_missed_start_requests: bool = False
@@ -273,6 +277,24 @@ def count_think_time(seconds: float) -> None:
     except Exception as error:
         internal_errors.add_and_log(error)
         raise
+
+
+@bookkeeping
+def note_late_waking(greenlet: Any, late_ns: int) -> None:
+    """Note that a greenlet went on this late. One that a task has spawned need not delay that, and does not count."""
+    state = greenlet_state(greenlet)
+    if state.runs_tasks and state.life and state.lane and state.lane.waking:
+        state.lane.waking.add(late_ns, state.life.lanes or 1)
+
+
+@bookkeeping
+def note_pacing(seconds: float) -> bool:
+    """Return whether the current user has pacing, and if so note the think time that it begins."""
+    lane = greenlet_state(getcurrent()).lane
+    if lane is None or lane.waking is None or not lane.waking.period_ns:
+        return False
+    lane.waking.begin_think_time(seconds)
+    return True
 
 
 def note_row(feed: str, *, is_given: bool, is_returning: bool = False) -> None:

@@ -93,6 +93,9 @@ class ClassAccount:
     think_s: float = 0.0
     #: The period of `constant_pacing` or `constant_throughput`, whose think times shrink when tasks are late.
     pacing_s: float = 0.0
+    #: By monotonic second, the time that its users lost by waking late while their process's CPU was saturated.
+    #: Releases up to 0.7.0 added that to the response times instead.
+    overslept_us: Counter[int] = field(default_factory=Counter)
     ends: Counter[UserEnd] = field(default_factory=Counter)
     #: With fresh sessions: the visits that began, and those that the script ended by an exception or `StopUser`.
     #: The other counts of users are about the slots in which visits run.
@@ -190,6 +193,7 @@ class ClassAccount:
             "in_first_think_time": self.in_first_think_time,
             "think_s": self.think_s,
             "pacing_s": self.pacing_s,
+            "overslept_us": dict(self.overslept_us),
             "ends": [[*end, count] for end, count in self.ends.items()],
             "visits": self.visits,
             "visit_ends": [[*end, count] for end, count in self.visit_ends.items()],
@@ -242,7 +246,7 @@ class ClassAccount:
 
     def _add_occasional(self, plain: dict[str, Any], shift_s: int) -> None:
         timed = {"waiting": self.waiting, "unserved": self.unserved, "failed_visits": self.failed_visits}
-        for key, by_second in timed.items():
+        for key, by_second in (*timed.items(), ("overslept_us", self.overslept_us)):
             add_counts(by_second, plain.get(key, {}), shift_s)
         self.started += int(plain.get("started", 0))
         self.in_on_start += int(plain.get("in_on_start", 0))

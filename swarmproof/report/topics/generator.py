@@ -5,6 +5,7 @@ from typing import Any
 
 from swarmproof.judge.checks.delivery.cross_check import cross_check_text
 from swarmproof.judge.checks.delivery.lag import MAX_THROTTLED_SHARE, long_stalls, was_bottleneck, was_held_up
+from swarmproof.judge.checks.delivery.late_waking import lost_tasks
 from swarmproof.judge.checks.delivery.lateness import large_lateness
 from swarmproof.judge.checks.delivery.sizing import UTILIZATION
 from swarmproof.judge.stall_discount import possible_timeouts
@@ -30,6 +31,8 @@ def keeping_up_text(load: LoadInfo, latency: LatencyStore, *, has_sent_all: bool
     """
     share = load.generator_cpu_share
     used = "" if share is None else f"{share:.0%} of a core"
+    if lost := lost_tasks(latency, load):
+        return f"the load generator {lost.text}"
     if was_often_late(load, latency):
         return busy_seconds_text(load)
     if was_bottleneck(load) or (load.generator_throttled_share or 0.0) > MAX_THROTTLED_SHARE:
@@ -127,7 +130,7 @@ def busy_seconds_text(load: LoadInfo) -> str:
     )
     if load.stalls and (percent := round(100 * load.stalls.share)):
         text += f", for {percent}% of the time in all"
-    return f"{text}, and the response times of {whose} include its delay"
+    return f"{text}, and the response times of {whose} may include its delay"
 
 
 def stalls_text(load: LoadInfo, latency: LatencyStore) -> str:
@@ -140,7 +143,7 @@ def stalls_text(load: LoadInfo, latency: LatencyStore) -> str:
     total_s = sum(stall.length_s for stall in stalls)
     text = f"the load generator stalled for {total_s:.1f} s{' in all' * (len(stalls) > 1)}"
     where = f", blocked in {load.stalls.blocking_call}" if load.stalls and load.stalls.blocking_call else ""
-    text += f" (at {when}){where}, and the response times include that"
+    text += f" (at {when}){where}, and the response times may include that"
     if timeouts := possible_timeouts(latency).total():
         text += f"; {some(timeouts, 'request')} pending at that time did not succeed"
     return text

@@ -14,7 +14,8 @@ from locust import runners
 from locust.env import Environment
 
 from swarmproof.load.process.measuring.busy_poll import BusyPoll
-from swarmproof.load.process.measuring.generator_health import CPU_SHARE_LIMIT, HealthProbe
+from swarmproof.load.process.measuring.generator_health import HealthProbe
+from swarmproof.load.process.measuring.saturation import CPU_SHARE_LIMIT
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.support.processes import ROOT

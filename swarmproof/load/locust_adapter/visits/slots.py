@@ -24,6 +24,7 @@ from locust.env import Environment
 from locust.exception import StopTest, StopUser
 from locust.runners import Runner, locust_exception_handler
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.load.locust_adapter import patches
 from swarmproof.load.locust_adapter.stop_requests import report_stop_test
 from swarmproof.load.locust_adapter.task_starts import current_gate, has_fresh_sessions
@@ -32,6 +33,7 @@ from swarmproof.load.locust_adapter.visits.leftovers import VisitorLeftovers
 from swarmproof.load.locust_adapter.visits.whole_runs import begin_run, end_visit
 from swarmproof.load.tracking.exception_state import exception_state
 from swarmproof.load.tracking.greenlet_state import VisitSlot, greenlet_state
+from swarmproof.load.tracking.own_lateness import LateWaking, own_lateness
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.load.tracking.scheduled_tasks import GreenletSchedule
 from swarmproof.load.tracking.user_life import UserLife, count_think_time, fail_visit, life_of
@@ -140,7 +142,10 @@ class VisitorSlot:
         """It has the name of Locust's method, by which `is_between_tasks` recognizes think time."""
         count_think_time(seconds)
         self.placeholder._state = WAITING
+        began_ns = monotonic_ns()
         gevent.sleep(seconds)
+        if own_lateness.is_saturated and seconds > 0:  # pacing makes up for nothing, because each visitor is new
+            LateWaking(self._class.__name__).add(monotonic_ns() - began_ns - int(seconds * NS_PER_S))
         self.placeholder._state = RUNNING
 
     def _serve(self, gate: GreenletSchedule) -> float:

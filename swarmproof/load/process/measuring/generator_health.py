@@ -14,6 +14,7 @@ from gevent.pool import Group
 
 from swarmproof.core.units import NS_PER_S, NS_PER_US
 from swarmproof.judge.checks.delivery.lag import MAX_THROTTLED_SHARE, REMEDY_IF_HELD_UP, was_bottleneck, was_held_up
+from swarmproof.load.process.measuring.saturation import CPU_SHARE_LIMIT, Saturation
 from swarmproof.load.process.measuring.throttling import throttled_s
 from swarmproof.load.script.blocking_calls import BlockingCalls
 from swarmproof.load.startup.jobs import POD_VARIABLE
@@ -27,9 +28,6 @@ from swarmproof.records.run.load_info import LoadInfo, StallTotals
 PROBE_EVERY_S = 0.05
 _PROBE_EVERY_NS = int(PROBE_EVERY_S * NS_PER_S)
 _TIMER_RESOLUTION_S = 0.001
-
-#: A process that uses more than this share of one core can no longer send requests on time.
-CPU_SHARE_LIMIT = 0.9
 
 #: The event loop has stalled if the probe woke later than this, which timers and ordinary work do not explain.
 LAGGED_S = 0.05
@@ -63,16 +61,18 @@ class HealthProbe:
         # In any other container, the limit may be that of the server too.
         self._read_throttled_s: Callable[[], float] = throttled_s if POD_VARIABLE in os.environ else float
 
-    def start(self) -> None:
+    def start(self, workers: int = 1) -> None:
+        """`workers` is the number of processes that generate the load."""
         self.stop()
         self._lagged, self._final, self._earlier_lag_us = set(), None, 0
         self._reset()
-        self._background.spawn(self._probe)
+        self._background.spawn(self._probe, Saturation(workers, self._wall_s, self._cpu_s))
         self._blocking_calls.start()
 
     def stop(self) -> None:
         self._blocking_calls.stop()
         self._background.kill()
+        own_lateness.is_saturated = False
 
     def begin_period(self) -> None:
         """Withdraw the measurements so far. When and how long the process lagged is kept, to explain silences."""
@@ -97,10 +97,11 @@ class HealthProbe:
         self._woke_s, self._woke_cpu_s = time.monotonic(), time.process_time()
         self._stalls, self._blocking_call = [], ""
 
-    def _probe(self) -> None:
+    def _probe(self, saturation: Saturation) -> None:
         while True:
             gevent.sleep(max(_TIMER_RESOLUTION_S, (self._due_ns - time.monotonic_ns()) / NS_PER_S))
             self._note_lateness()
+            own_lateness.is_saturated = saturation.update(time.monotonic(), self._busy_s())
 
     def _note_lateness(self) -> None:
         """Record every wake-up that is due, including the skipped ones, each with its delay."""

@@ -71,7 +71,7 @@ class UserRecords:
             self.busy_poll.start()
         if is_planned(self._environment.parsed_options):
             self._destinations.start()
-        self.probe.start()
+        self.probe.start(max(getattr(self._environment.parsed_options, "expect_workers", 1) or 1, 1))
         self.little.start()
 
     def stopping(self, now_ns: int) -> None:

@@ -20,7 +20,7 @@ from swarmproof.load.locust_adapter.task_starts import (
     note_request_end,
     take_wait_ns,
 )
-from swarmproof.load.locust_adapter.users import wait_interruptibly
+from swarmproof.load.locust_adapter.users import never_thinks, wait_interruptibly
 from swarmproof.load.scheduling.timing.arrival_queue import ARRIVAL_QUEUE, ArrivalQueue
 from swarmproof.load.scheduling.timing.arrivals import ArrivalSchedule
 from swarmproof.load.scheduling.timing.own_work import MIN_WORK_NS
@@ -54,7 +54,7 @@ class OpenPace(Pace):
     __slots__ = ("_excused_ns", "_extra_work", "_held_ns", "_is_first_turn", "_load", "_task_requests", "_user")
 
     def __init__(self, load: ArrivalQueue, user: User) -> None:
-        super().__init__()
+        super().__init__(follows_replies=True)
         self._load = load
         self._user = user
         self._extra_work: ExtraWork | None = None
@@ -154,6 +154,9 @@ class TaskPace(Pace):
 
     __slots__ = ()
 
+    def __init__(self) -> None:
+        super().__init__(follows_replies=True)
+
     def intended(self) -> int:
         ready_ns, now_ns = super().intended(), monotonic_ns()
         late_ns = note_request(getcurrent(), now_ns)
@@ -183,6 +186,7 @@ def _executor_of(user: User) -> Any:
 def new_pace(user: User) -> Pace:
     """Return the clock for a lane of this user."""
     pace: Pace = executor.new_pace(user) if (executor := _executor_of(user)) else Pace()
+    pace.follows_replies |= never_thinks(type(user))
     return pace
 
 

@@ -1,22 +1,22 @@
-"""Computes the intended start of each request in a closed load. Response times are measured from it.
+"""Decides when each request of a closed load is due. Response times are measured from then.
 
-    intended start = arrival of the previous reply + the task's computing + think time
-
-Any further delay is caused by the load generator. It is part of the response time, so that a busy generator cannot
-hide it (coordinated omission). For example, with a think time of 100 ms:
+A request is due when the script makes it. A user that wakes late has thought for longer, and so has one whose reply
+was read late. That lowers the load, which `note_late_waking` records. For example, with a think time of 100 ms:
 
      ms   event                                                    method       `ready_ns` afterwards
       0   reply A arrives while other users are running
       3   the user's greenlet is resumed                           `returned`     0
       8   the task ends, having parsed the reply for 5 ms          `think`        5
     105   the think time is over, but other users are running
-    109   the greenlet is resumed                                               105
-    109   the next task sends request B                            `intended`   105
-    129   reply B arrives                                          `returned`   129
+    109   the greenlet is resumed, 4 ms late                                    109
+    110   the next task sends request B                            `intended`   110
+    130   reply B arrives, after a response time of 20 ms          `returned`   130
 
-B has a service time of 20 ms and a response time of 24 ms. The first delay, of 3 ms, is absorbed by the think time,
-because `think` sleeps until a deadline. The 5 ms of parsing (see `own_work`) count as think time for this user, and as
-a delay for the users that had to wait.
+The first delay, of 3 ms, is absorbed by the think time, because `think` sleeps until a deadline.
+
+A user without a `wait_time` is meant to have a request in flight at all times. Unless it has paused, its next one is
+therefore due when the last reply arrived, plus the time for which the task has computed (see `own_work`). Otherwise a
+busy generator could keep most users waiting for their turn, and report the times of a server that few of them reach.
 
 Think time is `wait_time`, `self.wait()`, and every other pause of a task: `gevent.sleep`, an event, or a socket of the
 script. gevent reports such pauses to `Pace.pauses`. Our connections wait for replies without passing through that hook,
@@ -35,22 +35,19 @@ from time import monotonic_ns
 from typing import Any, Final
 
 import gevent
-from gevent import getcurrent
+from gevent import get_hub, getcurrent
 from greenlet import greenlet as _Greenlet
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.locust_adapter.runtime.pauses import pause_watcher, watch_pauses, watch_sleep
 from swarmproof.load.locust_adapter.users import think_by_pace
-from swarmproof.load.scheduling.timing import due_sleep
 from swarmproof.load.scheduling.timing.own_work import MIN_WORK_NS, work_clock
+from swarmproof.load.tracking.own_lateness import own_lateness
 from swarmproof.load.tracking.recorder import recorder
+from swarmproof.load.tracking.user_life import note_late_waking
 
-# gevent's timers count milliseconds, so even an idle process wakes a sleeper this late. Only a longer delay is counted.
-TIMER_NS: Final = 2_000_000
-# From this length on, that error is at most 1%. It saves an exact timer, which costs as much as a request.
-LONG_THINK_NS: Final = 100 * TIMER_NS
-# The end of a pause that has no deadline, such as a wait for an event.
-_UNKNOWN_END: Final = -1
+# gevent's timers count milliseconds, so even an idle process wakes a sleeper this late.
+_TIMER_NS: Final = 2_000_000
 # `_resumed_ns` of a task that is waiting. It is in the future, so no computing is measured.
 _NOT_RUNNING: Final = 1 << 62
 # The pause after a request that could not be sent. Without it, a user that has no think time would spin.
@@ -64,18 +61,23 @@ class Pace:
 
     __slots__ = (
         "_greenlet",
+        "_has_paused",
         "_is_connecting",
-        "_pause_end_ns",
         "_resumed_ns",
+        "_sleep_end_ns",
         "_waited_ns",
+        "follows_replies",
         "has_yielded",
         "ready_ns",
         "returned_ns",
     )
 
-    def __init__(self) -> None:
+    def __init__(self, *, follows_replies: bool = False) -> None:
+        #: Whether a request that follows a reply without a pause is due from that reply's arrival.
+        self.follows_replies = follows_replies
         self._greenlet: Any = None  # the one whose pauses are watched
-        self._pause_end_ns = _UNKNOWN_END  # 0 if there was no pause since the last reply
+        self._has_paused = True  # since the last reply
+        self._sleep_end_ns = 0  # of the `gevent.sleep` that is going on
         self._resumed_ns = _NOT_RUNNING
         self._is_connecting = False
         self._waited_ns = 0  # see `add_wait`
@@ -93,7 +95,11 @@ class Pace:
         elif monotonic_ns() - self._resumed_ns > MIN_WORK_NS:
             self._end_work()
         self._resumed_ns = _NOT_RUNNING
-        if self._pause_end_ns:
+        if self._has_paused:
+            self._end_pause()
+        elif not self.follows_replies:
+            if own_lateness.is_saturated:
+                note_late_waking(self._greenlet, monotonic_ns() - self.ready_ns)
             self._end_pause()
         return self.ready_ns
 
@@ -104,11 +110,17 @@ class Pace:
     def pauses(self) -> None:
         """Note that the task begins to wait for something other than a reply. gevent calls this."""
         self._end_work()
-        seconds = watch_sleep(self._begin_work)  # being woken late must be distinguished from computing afterwards
+        seconds, self._sleep_end_ns = watch_sleep(self._wake), 0
         if seconds is None or getcurrent() is not self._greenlet:
-            self._pause_end_ns = _UNKNOWN_END
+            self._has_paused = True
         elif seconds > 0:  # `sleep(0)` is no think time
-            self._pause_end_ns = monotonic_ns() + int(seconds * NS_PER_S)
+            self._has_paused, self._sleep_end_ns = True, monotonic_ns() + int(seconds * NS_PER_S)
+
+    def _wake(self) -> None:
+        if own_lateness.is_saturated and self._has_paused and self._sleep_end_ns:
+            note_late_waking(self._greenlet, monotonic_ns() - self._sleep_end_ns)
+        self._sleep_end_ns = 0
+        self._begin_work()
 
     def _begin_work(self) -> None:
         now_ns = monotonic_ns()
@@ -122,19 +134,14 @@ class Pace:
 
     def _postpone(self, worked_ns: int) -> None:
         """Delay the next intended start by the time that the task has computed."""
-        if self._pause_end_ns > 0:
-            self._pause_end_ns += worked_ns
-        elif not self._pause_end_ns:
+        if not self._has_paused:
             self.ready_ns += worked_ns
             recorder.think_ns += worked_ns
 
     def _end_pause(self) -> None:
-        """Count the time since `ready_ns` as think time: until now, or until the deadline of an overdue sleep."""
-        ready_ns = monotonic_ns()
-        if 0 < self._pause_end_ns < ready_ns - TIMER_NS:
-            ready_ns = self._pause_end_ns
-        ready_ns -= self._waited_ns
-        self._pause_end_ns = self._waited_ns = 0
+        """Count the time since `ready_ns` as think time."""
+        ready_ns = monotonic_ns() - self._waited_ns
+        self._has_paused, self._waited_ns = False, 0
         if self.ready_ns:
             recorder.think_ns += ready_ns - self.ready_ns
         self.ready_ns = ready_ns
@@ -155,7 +162,7 @@ class Pace:
     def add_wait(self, waited_ns: int) -> None:
         """Count a wait for the server, which no reply has ended, in the task's next request."""
         self._waited_ns += waited_ns
-        self._pause_end_ns = _UNKNOWN_END
+        self._has_paused = True
 
     def take_wait_ns(self) -> int:
         """Before a send without a reply: return the wait that `add_wait` must keep for the request after it."""
@@ -165,7 +172,7 @@ class Pace:
     def returned(self, return_ns: int, greenlet: Any = None) -> None:
         """Note the end of a request. A caller that knows the current greenlet passes it, to save a call."""
         self.ready_ns = self.returned_ns = return_ns
-        self._pause_end_ns = 0
+        self._has_paused = False
         self.has_yielded = True
         if greenlet is None:
             greenlet = getcurrent()
@@ -183,7 +190,7 @@ class Pace:
     def _stop_watching(self) -> None:
         self._greenlet = None
         self._resumed_ns = _NOT_RUNNING
-        self._pause_end_ns = _UNKNOWN_END
+        self._has_paused = True
 
     def refused(self) -> None:
         """Note a request that could not be sent. It does not make the next one late.
@@ -217,30 +224,43 @@ class Pace:
         elif monotonic_ns() - self._resumed_ns > MIN_WORK_NS:
             self._end_work()
         self._resumed_ns = _NOT_RUNNING
-        if not self.has_yielded or self._pause_end_ns:
+        if not self.has_yielded or self._has_paused:
             self._waited_ns = 0  # no request has depended on that connection
             self._end_pause()  # the think time does not follow a reply
-        think_ns = int(seconds * NS_PER_S)
-        due_ns = self.ready_ns + think_ns
-        self._pause_end_ns = _UNKNOWN_END  # in case it is interrupted, or another greenlet sends meanwhile
-        if think_ns >= LONG_THINK_NS:
-            late_ns = due_sleep.sleep_past(due_ns)
-            think_ns += late_ns if late_ns < TIMER_NS else TIMER_NS
-        elif think_ns > 0:
-            due_sleep.sleep_until(due_ns)
+        if (think_ns := int(seconds * NS_PER_S)) > 0:
+            began_ns, self._has_paused = self.ready_ns, True
+            self.ready_ns = _sleep_past(began_ns + think_ns)
+            self._has_paused = True  # another greenlet may have sent meanwhile
+            recorder.think_ns += self.ready_ns - began_ns
         else:
             gevent.sleep(0)
-        recorder.think_ns += think_ns
-        self.ready_ns += think_ns
-        self._pause_end_ns = 0
         self.has_yielded = False
         self._begin_work()
+
+
+def _sleep_past(due_ns: int) -> int:
+    """Sleep until `due_ns`, or give the others their turn if that has passed. Returns the time of waking."""
+    hub, current, now_ns = get_hub(), getcurrent(), monotonic_ns()
+    while True:
+        timer = hub.loop.timer(max(due_ns - now_ns, 0) / NS_PER_S)
+        try:
+            timer.start(current.switch, update=True)
+            _switch(hub)  # the hub's own `switch` would report the sleep to the pace that has asked for it
+        finally:
+            timer.close()
+        if (now_ns := monotonic_ns()) >= due_ns:  # libuv's timers may be early
+            break
+    if now_ns - due_ns > _TIMER_NS:
+        own_lateness.note(due_ns, now_ns)
+    if own_lateness.is_saturated:
+        note_late_waking(current, now_ns - due_ns)
+    return now_ns
 
 
 def pause_openly(current: Any, hub: Any) -> None:
     """As `hub.switch()`, but a task that only waits for one event after another is not inspected each time."""
     pace = pause_watcher(current)
-    if type(pace) is Pace and pace._pause_end_ns == _UNKNOWN_END and pace._resumed_ns == _NOT_RUNNING:
+    if type(pace) is Pace and pace._has_paused and pace._resumed_ns == _NOT_RUNNING:
         _switch(hub)
     else:
         hub.switch()

@@ -83,11 +83,12 @@ class StepLimits:
 
     def _of_whole_limits(self) -> Iterator[str]:
         """Yield the doubts about the names and the load of the limits, all of which were met."""
-        store = self.window.store
+        store, seconds = self.window.store, (self.window.start, self.window.end)
         for limit in self._limits:
             names = limits_by_name(store, limit) if is_each(store, limit) else {}
             of_names = OfNames(Outcome.MET, None, names, self._result_of)
-            for reading in (of_names, OfLoad(Outcome.MET, None, limit, self.contents, empty=self.empty)):
+            of_load = OfLoad(Outcome.MET, None, limit, self.contents, empty=self.empty, step=seconds)
+            for reading in (of_names, of_load):
                 if why := decide(reading, Caller.CAPACITY).why:
                     yield f"{limit.left} is unknown: {why.text}"
 

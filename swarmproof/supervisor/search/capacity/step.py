@@ -9,6 +9,7 @@ from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_UNKNOWN
 from swarmproof.core.lookups import reading_once
 from swarmproof.judge.checks.delivery.empty_feeds import empty_feeds
 from swarmproof.judge.checks.delivery.lag import MAX_THROTTLED_SHARE, was_bottleneck
+from swarmproof.judge.checks.delivery.late_waking import lost_tasks
 from swarmproof.judge.checks.performance.measuring import why_inapplicable
 from swarmproof.judge.checks.performance.stalled_limits import Delays
 from swarmproof.judge.limit_language.statistics import MIN
@@ -262,6 +263,8 @@ def _read_generator(step: CapacityStep, contents: Contents, window: MeasuredWind
         step.generator = f"was stopped by its pod's CPU limit for {throttled:.0%} of the time"
     elif share > GENERATOR_CPU_SHARE and (lag_s is None or step.queued_s < QUEUED_LAGS * lag_s):
         step.generator = f"used {min(share, 1):.0%} of a core"
+    elif not step.breaches and (lost := lost_tasks(window.store, load, (window.start, window.end))):
+        step.generator = lost.text
     elif 2 * lagged > window.end - window.start and (lag_s or 0) > (step.latency_s or 0) / 4:
         step.generator = f"was up to {(load.hub_lag_max_s or 0) * 1000:.0f} ms late"
     if info.stored_plan.load.kubernetes:

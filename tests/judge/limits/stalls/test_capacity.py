@@ -1,9 +1,10 @@
-"""A capacity step whose load process is stopped for a second."""
+"""A capacity step whose load process is stopped or saturated."""
 
 import pytest
 
 from swarmproof.supervisor.search.capacity.finder import CapacityFinder
 from swarmproof.supervisor.search.capacity.results import CapacityResult
+from swarmproof.supervisor.search.capacity.step import contents_of
 from tests.supervisor.search.truth.runs import open_search, write_plan
 
 pytestmark = pytest.mark.extended
@@ -63,3 +64,33 @@ def test_a_step_that_only_lateness_fails_is_no_limit_of_the_server(tmp_path):
     finder = CapacityFinder(series, goal)
     series.conduct(lambda: finder.bracket.measure(50, False), lambda: CapacityResult(finder, series).summary(), ())
     assert {(step.outcome, step.has_stalled) for step in finder.steps} == {("unknown", True)}
+
+
+#: One core can compute 500 of these tasks a second, and each user asks for 30.
+COMPUTING = """
+import time
+from locust import between, task
+from swarmproof import FastHttpUser
+
+class Visitor(FastHttpUser):
+    wait_time = between(0.02, 0.04)
+
+    @task
+    def visit(self):
+        self.client.get("/")
+        until_s = time.process_time() + 0.002
+        while time.process_time() < until_s:
+            pass
+"""
+
+
+@pytest.mark.parametrize(("users", "outcome"), [(3, "passed"), (60, "unknown")])
+def test_a_step_whose_users_lose_tasks_by_late_waking_does_not_pass(tmp_path, users, outcome):
+    plan = write_plan(tmp_path, COMPUTING, {"front": "worker thread 0"})
+    series, goal = open_search(plan, ["p75 < 2s"], 100, by="users")
+    finder = CapacityFinder(series, goal)
+    series.conduct(lambda: finder.bracket.measure(users, False), lambda: CapacityResult(finder, series).summary(), ())
+    step = finder.steps[-1]
+    if outcome == "unknown" and contents_of(step.trial).info.load.generator_cpu_share < 0.93:
+        pytest.skip("this machine is too busy to give the generator a whole core")
+    assert (step.outcome, bool(step.generator)) == (outcome, outcome == "unknown"), step.reason

@@ -9,7 +9,7 @@ from socketserver import BaseRequestHandler, ThreadingTCPServer
 
 import pytest
 
-from tests.support.real_runs import RealRun
+from tests.support.real_runs import RealRun, real_run
 
 STOPPED_S, RUNNING_S = 0.03, 0.015
 SCRIPT = """
@@ -92,7 +92,7 @@ def run(folder, client, limits, delay_s=lambda _: 0, requests=300, **load):
     ("client", "load"),
     [
         pytest.param(OWN, {"rate": 100}, id="own-rate"),
-        pytest.param(OWN, {"rate": None, "workers": 2}, id="own-workers"),
+        pytest.param(OWN, {"rate": 100, "workers": 2}, id="own-workers"),
         pytest.param(OWN, {"rate": 100, "users": 1}, id="own-backlog"),
         pytest.param(STOCK, {"rate": 50, "command": "locust"}, id="stock-rate"),
     ],
@@ -104,6 +104,14 @@ def test_a_limit_that_only_lateness_breaks_is_undecided(tmp_path, client, load):
     assert result.check("generator")["evidence"]["lateness_share"] > 0.5
     assert "own lateness is" in result.console
     assert "kept up" not in result.console + result.check("generator")["reason"]
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("workers", [0, 2])
+def test_users_that_wake_late_with_cpu_time_to_spare_only_think_for_longer(tmp_path, workers):
+    result, held = run(tmp_path, OWN, ["p50<10ms", "p50<1us"], users=6, rate=None, workers=workers)
+    assert held == [True, False]
+    assert not {"lateness_share", "lost_task_share"} & result.check("generator")["evidence"].keys()
 
 
 @pytest.mark.extended
@@ -124,3 +132,47 @@ def test_the_wait_for_a_free_user_still_misses_a_limit(tmp_path, client, trouble
     result, held = run(tmp_path, client, ["p95<200ms"], delay_s, requests=150, users=2, rate=50)
     assert held == [False]
     assert "own lateness is" not in result.console or trouble == "stall"
+
+
+SATURATING = """
+import time
+from locust import between, constant, constant_pacing, task
+from swarmproof.fleet import extension
+from {module} import {client} as Base
+
+class Caller(Base):
+    wait_time = {wait_time}
+
+    @task
+    def call(self):
+        self.client.get("/")
+        until_s = time.process_time() + 0.002
+        while time.process_time() < until_s:
+            pass
+"""
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("client", [OWN, STOCK_FAST], ids=["own", "stock"])
+@pytest.mark.parametrize(
+    ("wait_time", "users", "is_delivered"),
+    [
+        ("between(0.02, 0.04)", 60, False),
+        ("constant_pacing(0.03)", 60, False),
+        ("between(0.2, 0.4)", 20, True),
+        ("constant(0)", 10, True),
+    ],
+    ids=["thinking", "pacing", "idle", "full throttle"],
+)
+def test_a_saturated_generator_that_loses_tasks_passes_no_limit(tmp_path, client, wait_time, users, is_delivered):
+    """The 60 users ask for about 2,000 tasks a second, of which one core can compute 500."""
+    (tmp_path / "callers.py").write_text(SATURATING.format(module=client[0], client=client[1], wait_time=wait_time))
+    with serving(lambda _: 0) as (url, served):
+        limits = ["--threshold=p50<5s", "--threshold=p50<1us"]
+        result = real_run(tmp_path, "callers.py", "-H", url, *limits, "-t", "3s", users=users, rate=None)
+    evidence = result.check("generator")["evidence"]
+    if not is_delivered and evidence["generator_cpu_share"] < 0.93:
+        pytest.skip("this machine is too busy to give the generator a whole core")
+    held = [row["holds"] for row in result.check("thresholds")["evidence"]["results"]]
+    assert held == [True if is_delivered else None, False]
+    assert is_delivered or 0.1 < evidence["lost_task_share"] < 1.1 - len(served) / (3 * 2000)

@@ -439,8 +439,8 @@ def test_where_there_are_no_such_times_the_process_takes_its_own(monkeypatch: py
 
 
 def test_a_process_that_stood_still_before_it_read_has_not_thought() -> None:
-    """What passes between a reply and the next request is the generator's: it is in that request's response time."""
-    pace = Pace()
+    """Without a `wait_time`, what passes between a reply and the next request is in that request's response time."""
+    pace = Pace(follows_replies=True)
     came_ns = monotonic_ns() - S // 5
     pace.returned(came_ns)
     assert pace.intended() == came_ns

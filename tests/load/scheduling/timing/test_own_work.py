@@ -1,4 +1,4 @@
-"""What a task computes is not in its own response times; what others make it wait is."""
+"""What a task computes is not in its own response times. Without a think time, what others make it wait is."""
 
 from time import monotonic_ns
 from types import SimpleNamespace
@@ -30,7 +30,7 @@ def compute() -> int:
 
 
 def test_computing_postpones_the_request_and_earlier_lateness_remains() -> None:
-    pace, thought_ns = Pace(), recorder.think_ns
+    pace, thought_ns = Pace(follows_replies=True), recorder.think_ns
     replied_ns = monotonic_ns() - 50 * MS
     pace.returned(replied_ns)
     worked_ns = compute()
@@ -40,15 +40,14 @@ def test_computing_postpones_the_request_and_earlier_lateness_remains() -> None:
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("seconds", [0, 0.001])
 @pytest.mark.parametrize("thinks", [False, True])
-def test_around_a_pause_own_computing_is_left_out_and_that_of_others_counts(seconds: float, thinks: bool) -> None:
+def test_around_a_turn_of_the_others_own_computing_is_left_out_and_theirs_counts(thinks: bool) -> None:
     def task() -> None:
-        pace, replied_ns = Pace(), monotonic_ns()
+        pace, replied_ns = Pace(follows_replies=True), monotonic_ns()
         pace.returned(replied_ns)
         worked_ns = compute()
         other = gevent.spawn(compute)
-        (pace.think if thinks else gevent.sleep)(seconds)
+        (pace.think if thinks else gevent.sleep)(0)
         waited_ns = other.value or 0
         worked_ns += compute()
         assert replied_ns + worked_ns <= pace.intended() <= monotonic_ns() - waited_ns + 2 * MS

@@ -60,27 +60,46 @@ def no_work(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_thinking_begins_with_the_reply() -> None:
     """Not when Locust comes to it: that would be added to every cycle of every user."""
     pace = Pace()
-    replied_ns = monotonic_ns() - 30 * MS
+    replied_ns = monotonic_ns() - 3_600_000 * MS
     pace.returned(replied_ns)
-    assert thought_ns(pace, 0.05) == 50 * MS
-    assert monotonic_ns() >= replied_ns + 50 * MS
-    assert pace.intended() == replied_ns + 50 * MS
-    replied_ns = monotonic_ns() - 5 * MS
-    pace.returned(replied_ns)
-    pace.think(0.001)  # it is over already: the others have their turn, and this caller is late
-    assert pace.intended() == replied_ns + 1 * MS
+    with gevent.Timeout(60):
+        thought = thought_ns(pace, 3600.02)
+    assert replied_ns + 3_600_020 * MS <= replied_ns + thought <= monotonic_ns()
 
 
-@pytest.mark.usefixtures("no_work")
-@pytest.mark.parametrize("blocked_s", [0, 0.3])
-def test_a_long_think_time_absorbs_at_most_two_milliseconds_of_delay(blocked_s: float) -> None:
+@pytest.mark.parametrize("follows_replies", [False, True])
+@pytest.mark.parametrize("wait", [Pace.think, lambda _, seconds: gevent.sleep(seconds)], ids=["think", "sleep"])
+def test_waking_late_is_a_longer_think_time(wait: Any, follows_replies: bool) -> None:
+    pace, before_ns = Pace(follows_replies=follows_replies), recorder.think_ns
+    pace.returned(replied_ns := monotonic_ns())
+    busy = gevent.spawn(time.sleep, 0.03)
+    wait(pace, 0.001)
+    made_ns = monotonic_ns()
+    assert busy.ready()
+    assert made_ns <= (intended_ns := pace.intended()) <= monotonic_ns()
+    assert recorder.think_ns - before_ns == intended_ns - replied_ns, "Little's law needs all of a user's time"
+
+
+def test_a_reply_that_was_read_late_does_not_make_the_next_request_of_a_thinking_user_late() -> None:
     pace = Pace()
-    replied_ns = monotonic_ns()
-    pace.returned(replied_ns)
-    gevent.spawn(time.sleep, blocked_s)
-    thought = thought_ns(pace, 0.2)
-    assert (202 if blocked_s else 200) * MS <= thought <= 202 * MS
-    assert pace.ready_ns == replied_ns + thought <= monotonic_ns()
+    pace.returned(monotonic_ns() - 50 * MS)
+    assert monotonic_ns() <= pace.intended()
+
+
+def test_a_wait_for_a_connection_after_a_think_time_is_in_the_next_request() -> None:
+    pace = Pace()
+    pace.think(0.001)
+    pace.add_wait(50 * MS)
+    assert pace.intended() <= monotonic_ns() - 50 * MS
+
+
+def test_an_interrupted_think_time_does_not_end_a_later_one() -> None:
+    pace = Pace()
+    with gevent.Timeout(0.001, False):
+        pace.think(0.01)
+    began_ns = monotonic_ns()
+    assert not gevent.event.Event().wait(0.03)
+    assert monotonic_ns() - began_ns >= 29 * MS
 
 
 def test_it_begins_after_a_pause_of_the_task_itself_which_was_thinking_too() -> None:
@@ -90,16 +109,12 @@ def test_it_begins_after_a_pause_of_the_task_itself_which_was_thinking_too() -> 
     gevent.sleep(0.08)
     thought = thought_ns(pace, 0.01)
     assert pace.intended() >= replied_ns + 90 * MS
-    assert thought == pace.intended() - replied_ns
+    assert thought >= 90 * MS
 
 
-def test_a_generator_that_stood_still_after_the_reply_has_not_thought() -> None:
-    pace = Pace()
+def test_without_a_wait_time_a_generator_that_stood_still_after_the_reply_has_not_thought() -> None:
+    pace = Pace(follows_replies=True)
     replied_ns = monotonic_ns()
-    pace.returned(replied_ns)
-    time.sleep(0.08)  # a garbage collection, or another caller of the same turn
-    assert thought_ns(pace, 0.01) == 10 * MS
-    assert pace.intended() == replied_ns + 10 * MS
     pace.returned(replied_ns)
     time.sleep(0.08)
     assert pace.intended() == replied_ns
@@ -169,7 +184,6 @@ def waiting(seconds: float) -> None:
 @pytest.mark.parametrize("pause", [sleeping, waiting])
 @pytest.mark.parametrize("pause_ms", [10, 40, 100])
 def test_a_pause_between_two_requests_is_in_no_response_time(pause: Any, pause_ms: int) -> None:
-    """Waking late does count, so the response time is compared with the time that really passed."""
     uncounted_ms = []
     with asking() as (client, taken_ms):
         client.echo(b"x")
@@ -183,7 +197,7 @@ def test_a_pause_between_two_requests_is_in_no_response_time(pause: Any, pause_m
 
 @pytest.mark.parametrize("pause", [sleeping, waiting])
 def test_no_pause_is_too_short_for_that(pause: Any) -> None:
-    pace = Pace()
+    pace = Pace(follows_replies=True)
     replied_ns = monotonic_ns()
     pace.returned(replied_ns)
     pause(0.001)
@@ -191,7 +205,7 @@ def test_no_pause_is_too_short_for_that(pause: Any) -> None:
 
 
 def test_what_another_caller_computes_between_two_requests_is_in_the_response_time() -> None:
-    """The generator was busy: a real user would have asked earlier."""
+    """The generator was busy: a real user without a think time would have asked earlier."""
 
     def ask_and_compute() -> None:
         for _ in range(9):
@@ -205,20 +219,9 @@ def test_what_another_caller_computes_between_two_requests_is_in_the_response_ti
     assert median(taken_ms["echo"][1:]) > 15
 
 
-@pytest.mark.extended
-def test_also_when_it_keeps_the_task_from_waking_in_time() -> None:
-    pace = Pace()
-    pace.returned(monotonic_ns())
-    began_ns = monotonic_ns()
-    busy = gevent.spawn(time.sleep, 0.05)
-    gevent.sleep(0.01)
-    assert busy.ready()
-    assert 10 * MS <= pace.intended() - began_ns < 40 * MS
-
-
 def test_to_give_others_their_turn_is_no_pause() -> None:
     def postponed_ns() -> int:
-        pace = Pace()
+        pace = Pace(follows_replies=True)
         replied_ns = monotonic_ns()
         pace.returned(replied_ns)
         gevent.sleep(0)
@@ -273,7 +276,7 @@ def test_a_background_request_does_not_end_the_pause_of_a_task() -> None:
         pace.intended()
         gevent.sleep(0.001)
 
-    pace = Pace()
+    pace = Pace(follows_replies=True)
     pace.returned(began_ns := monotonic_ns())
     background = gevent.spawn(send_and_sleep)
     gevent.sleep(0.05)

@@ -36,10 +36,10 @@ def write_plan(folder, locustfile, services, more=""):
     return str(folder / "plan.toml")
 
 
-def open_search(plan, thresholds, max_users):
+def open_search(plan, thresholds, max_users, by=None):
     """The series and the goal of `capacity`. A whole search takes minutes, so the tests make only one of its runs."""
     base = BasePlan.open(plan, Overrides())
-    goal = read_goal(base, CapacityOptions(thresholds, [], None, None, None, max_users, "1s", "4s"))
+    goal = read_goal(base, CapacityOptions(thresholds, [], by, None, None, max_users, "1s", "4s"))
     return RunSeries("capacity", base, SeriesSettings(Path(plan).with_name("runs"), quiet=True)), goal
 
 

@@ -11,7 +11,7 @@ from swarmproof.core.message import Message
 from swarmproof.judge.checks.performance.evidence import Measured, tolerated_wait_s
 from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.checks.performance.stalled_limits import Delays
-from swarmproof.judge.limit_language.limits import Limit, Result
+from swarmproof.judge.limit_language.limits import Limit, Result, Stretch
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.run_info import RunInfo
@@ -111,6 +111,13 @@ class OfLoad(OfRun):
     throttled: Message | None = None
     #: The classes whose arrivals without a request concern the limit.
     empty: Sequence[EmptyArrivals] = ()
+    #: The measured seconds of a step of `capacity`.
+    step: Stretch | None = None
+
+    @property
+    def seconds(self) -> Stretch | None:
+        """None stands for the whole measured period."""
+        return self.limit.stage.seconds if self.limit.stage else self.step
 
 
 @dataclass(frozen=True)

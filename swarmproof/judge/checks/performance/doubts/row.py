@@ -35,7 +35,7 @@ class Cause(Flag):
     UNRECORDED = auto()
     #: The server got less than the planned length or rate of a stage, or of the run.
     STAGE = auto()
-    #: The script had nothing to send.
+    #: The script had nothing to send, or no time to send it.
     LOAD = auto()
     #: The records do not show when, or whether, an outage ended.
     OUTAGES = auto()

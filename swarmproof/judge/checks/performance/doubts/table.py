@@ -2,6 +2,7 @@
 
 from typing import Any, Final
 
+from swarmproof.judge.checks.delivery.late_waking import why_tasks_were_lost
 from swarmproof.judge.checks.delivery.undelivered import why_tasks_may_miss
 from swarmproof.judge.checks.performance.diverted_limits import why_redirects_may_decide
 from swarmproof.judge.checks.performance.doubtful_samples import why_doubtful_samples_may_decide
@@ -261,6 +262,13 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
         omitted=_WHILE_RUNNING,
     ),
     Doubt(
+        "late-waking", Cause.LOAD, _MET, OfLoad,
+        lambda on: why_tasks_were_lost(on.store, on.run.info, on.seconds),
+        "The generator's CPU was saturated, and [late waking](../guides/performance.md#late-waking) cost a class over "
+        "a tenth of its tasks.",
+        omitted=_WHILE_RUNNING,
+    ),
+    Doubt(
         "hung-tasks", Cause.WAITS, _MET, OfLoad,
         lambda on: why_tasks_may_miss(on.store, on.run.info, on.limit),
         "Runs of the limit's task [hung](thresholds.md#undelivered-load), or none came to its end.",
@@ -380,7 +388,7 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
     Doubt(
         "compared-tasks", Cause.WAITS, _MET, OfTwoRuns,
         lambda on: on.why_tasks_matter(),
-        "The run has `empty-tasks`, or `hung-tasks` for a threshold at the allowed figure.",
+        "The run has `empty-tasks` or `late-waking`, or `hung-tasks` for a threshold at the allowed figure.",
         omitted=_ONLY_COMPARE,
     ),
     Doubt(
