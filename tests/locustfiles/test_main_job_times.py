@@ -11,6 +11,8 @@ from tests.locustfiles.main_job_runs import assert_valid
 from tests.support.processes import ROOT, Process
 from tests.support.real_runs import real_run
 
+#: F00D connects for each request, which has no row of its own. This is several times what that takes on loopback.
+CONNECTING_US = 1000
 BUSY = "import time\nend = time.monotonic() + 120\nwhile time.monotonic() < end: pass"
 
 
@@ -25,6 +27,6 @@ def test_beside_two_busy_processes_its_medians_are_those_of_connecting_and_servi
     assert_valid(run, kills=1, exit_code=result.returncode)
     with (run.path / "requests.csv").open(newline="") as file:
         p50_us = {(row["operation"], row["time"]): float(row["p50_us"] or 0) for row in csv.DictReader(file)}
-    for name in ("envelope echo", "f00d toggle", "websocket echo", "rpc echo", "kv read"):
-        connecting_us = p50_us["f00d connect", "response"] if name == "f00d toggle" else 0
+    for name in ("envelope echo", "f00d toggle", "websocket echo text", "rpc echo", "kv append"):
+        connecting_us = CONNECTING_US if name == "f00d toggle" else 0
         assert 0 < p50_us[name, "response"] <= 1.5 * (connecting_us + p50_us[name, "service"]) + 100, name

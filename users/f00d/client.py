@@ -69,7 +69,8 @@ class F00DClient(CheckingClient):
             sleep=gevent.sleep,
             reraise=True,
         )
-        self._endpoint = endpoint
+        # Connecting is part of each request, whose time would otherwise include a turn of all other users.
+        self._endpoint = endpoint = endpoint._replace(at_once=not self._reuses)
         self.device_id = user.device_id
         self.heads = packet_heads(self.device_id)
         class_name = type(user).__name__

@@ -6,6 +6,7 @@ refusal. So the next one is tried soon, beside it (RFC 8305, "happy eyeballs").
 
 import errno
 import socket
+import sys
 from collections.abc import Sequence
 from typing import Any, Final
 
@@ -24,13 +25,14 @@ NEXT_ADDRESS_AFTER_S: Final = 0.25
 Address = tuple[int, Any]
 
 
-def connect_to(family: int, address: Any) -> socket.socket:
-    """A connected cooperative socket. Raises OSError."""
+def connect_to(family: int, address: Any, *, at_once: bool = False) -> socket.socket:
+    """A connected cooperative socket. Raises OSError. With `at_once`, it yields only if it has to wait."""
     sock = gevent.socket.socket(family, socket.SOCK_STREAM)
     try:
         problem = (sock if is_placeholder(address[0]) else sock._sock).connect_ex(address)
         if problem in (errno.EINPROGRESS, errno.EWOULDBLOCK):
-            gevent.socket.wait_write(sock.fileno())
+            if not (at_once and _is_connected(sock)):
+                gevent.socket.wait_write(sock.fileno())
             problem = sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
         if problem:
             raise no_ipv6() if is_lack_of_ipv6(problem, family) else system.socket_error(problem)
@@ -39,6 +41,14 @@ def connect_to(family: int, address: Any) -> socket.socket:
         raise
     cooperative: socket.socket = sock
     return cooperative
+
+
+def _is_connected(sock: socket.socket) -> bool:
+    """On loopback, Linux completes the handshake within `connect`. Windows names the peer before that is done."""
+    try:
+        return sys.platform == "linux" and bool(sock.getpeername())
+    except OSError:
+        return False
 
 
 def connect_to_any(addresses: Sequence[Address]) -> socket.socket:

@@ -62,6 +62,8 @@ class Endpoint(NamedTuple):
     context: ssl.SSLContext | None = None
     #: All addresses of a host that lists several.
     nodes: tuple[tuple[str, int], ...] = ()
+    #: Whether a connection that is there at once is used without giving the other greenlets a turn first.
+    at_once: bool = False
 
     @property
     def address(self) -> str:
@@ -188,7 +190,7 @@ def dial(
     sock = None
     try:
         with limit:
-            sock = _connect(*(via or (endpoint.host, endpoint.port)))
+            sock = _connect(*(via or (endpoint.host, endpoint.port)), at_once=endpoint.at_once)
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             if tunnel is not None:
                 tunnel(sock)
@@ -221,13 +223,13 @@ def words_for(error: OSError) -> str:
     return _REFUSALS.get(error.errno or 0, f"cannot connect: {error.strerror}")
 
 
-def _connect(host: str, port: int) -> socket.socket:
+def _connect(host: str, port: int, *, at_once: bool = False) -> socket.socket:
     """A connected cooperative socket. Raises OSError."""
     family = _numeric_family(host)
     if family is not None:
         # gevent asks a pool of threads even for an address that is none to resolve: with thousands of users that
         # connect at once, most of the time goes there.
-        return connect_to(family, (host, port))
+        return connect_to(family, (host, port), at_once=at_once)
     found = gevent.socket.getaddrinfo(host, port, 0, socket.SOCK_STREAM)
     return connect_to_any([(family, address) for family, *_, address in found])
 
