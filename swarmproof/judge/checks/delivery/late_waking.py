@@ -38,10 +38,12 @@ def lost_tasks(store: LatencyStore, load: LoadInfo, period: Stretch | None = Non
     with_rate = {name for group in load.rate_groups for name in group.classes if name not in group.unscheduled}
     span = store.measured().span()
     seconds = range(*period or (math.floor(span.begin_s), math.ceil(span.end_s)))
+    # The load covers only a part of its first and its last second.
+    parts = {at_s: max(min(at_s + 1, span.end_s) - max(at_s, span.begin_s), 0.0) for at_s in seconds}
     found = [
         LostTasks(name, min(sum(account.overslept_us[at_s] for at_s in seconds) / US_PER_S / users_s, 0.99))
         for name, account in accounts.items()
-        if name not in with_rate and (users_s := sum(account.running[at_s] for at_s in seconds))
+        if name not in with_rate and (users_s := sum(account.running[at_s] * part for at_s, part in parts.items()))
     ]
     return max((one for one in found if one.share > MAX_MISSING_SHARE), key=lambda one: one.share, default=None)
 

@@ -32,7 +32,7 @@ def played(share, seconds=range(30), *, tolerate=(), **load):
         (0, range(30), True),
         (0.09, range(30), True),
         (0.11, range(30), None),
-        (0.9, range(3), True),
+        (0.9, range(2), True),
         (0.9, range(4), None),
     ],
 )
