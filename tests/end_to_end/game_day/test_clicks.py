@@ -1,7 +1,9 @@
 """A test in which every button is double-clicked, a fault cannot work and a mark is wrong, is still VALID."""
 
 import re
+import signal
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import urlsplit
 
 import pytest
@@ -10,11 +12,11 @@ from playwright.sync_api import expect
 from swarmproof.records.marks import marks_ever_made
 from swarmproof.records.run.faults import read_faults
 from swarmproof.targets.runtime.sockets.loopback import accepts
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.end_to_end.game_day import server
-from tests.end_to_end.game_day.failover import SCRIPT, swarmproof
+from tests.end_to_end.game_day.failover import SCRIPT, game_day, swarmproof
 from tests.support.browser import chromium, keep, nameless, too_faint
-from tests.support.programs import Command
-from tests.support.real_runs import RealRun
+from tests.support.real_runs import LOOPBACK, RealRun
 from tests.web.page_actions import live
 
 PLAN = {
@@ -97,10 +99,23 @@ def test_no_ordinary_click_spoils_a_test(tmp_path):
 
 
 @pytest.mark.extended
-def test_the_address_is_printed_when_it_answers(tmp_path):
-    command = Command("run", "envelope", "--web", directory=tmp_path)
-    try:
-        address = urlsplit(re.findall(r"http://\S+(?=;)", command.read_until("web UI at "))[0])
-        assert accepts(address.hostname, address.port)
-    finally:
-        command.close()
+def test_two_starts_and_two_stops_that_all_arrive_are_one_test(tmp_path):
+    with game_day(tmp_path, "healthy") as (run, url), ThreadPoolExecutor() as pool:
+        run.start_printed(f"swarmproof run shop.py -H {url} --web --web-port {free_ports(1)[0]}")
+        run.web_url = run.wait_for(lambda: re.search(r"web UI at (\S+);", run.stdout()), "the address")[1]
+        assert accepts(LOOPBACK, urlsplit(run.web_url).port)
+
+        def twice(route, body):
+            return list(pool.map(run.request, [route] * 2, [body] * 2))
+
+        # Taken for an edit, the second would get a reply without the run time.
+        assert [reply.get("run_time") for reply in twice("swarm", b"user_count=4&spawn_rate=4&run_time=1h")] == [
+            3600
+        ] * 2
+        run.wait_for(lambda: run.requests() > 30)
+        assert [reply["success"] for reply in twice("stop", b"")] == [True, True]
+        run.wait_for(lambda: "web UI still at" in run.stdout(), "the verdict")
+        run.main.signal(signal.SIGINT)
+        result = run.wait()
+    assert (result.returncode, len({path.resolve() for path in (tmp_path / "runs").glob("*/")})) == (0, 1)
+    assert "Ctrl-C" not in result.directory.file("report.html").read_text()
