@@ -44,7 +44,7 @@ def _answer(question: Question, value: str, text: str) -> AnswerLine:
 
 
 def _so_far(live: LiveRun, now: LiveVerdict) -> list[AnswerLine]:
-    ok, failed, unknown, _ = live.store.outcomes()
+    ok, failed, unknown, _ = live.store.measured().outcomes()
     wrong = "; ".join(because for _, says, because in now.checks if says == INVALID)
     counts = f"{count(failed)} of {some(ok + failed + unknown, 'request')} failed so far"
     return [

@@ -7,10 +7,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from gevent.lock import RLock
+from locust.runners import STATE_MISSING
 
 from swarmproof.core.exit_codes import EXIT_VALID
 from swarmproof.judge.outages.recovery import RecoveryTime
 from swarmproof.load.locust_adapter.environment.parts import runner_of
+from swarmproof.load.locust_adapter.runners import master_of
+from swarmproof.load.locust_adapter.statistics import OMITTED, all_errors
 from swarmproof.load.options.own import is_planned, own_option
 from swarmproof.load.process.measuring.progress import recent_rate
 from swarmproof.load.script.request_errors import request_errors
@@ -42,6 +45,7 @@ from swarmproof.report import summary
 from swarmproof.report.contents import Contents
 from swarmproof.report.failures import Failure, failures_from
 from swarmproof.report.json_values import mapping, objects
+from swarmproof.report.numbers import some
 from swarmproof.report.pages.locust_tables import outages_by_fault
 from swarmproof.report.stored_verdict import StoredVerdict
 from swarmproof.report.topics.table import names_with_total
@@ -127,7 +131,9 @@ class LiveRun:
     @property
     def page_state(self) -> str:
         """The state for Locust's page, which stops asking once it has read that no test is running."""
-        return "spawning" if self.is_starting else self.state
+        if self.is_starting:
+            return "spawning"
+        return "stopping" if self.is_stopping and not self.is_loading else self.state
 
     @property
     def is_loading(self) -> bool:
@@ -137,6 +143,11 @@ class LiveRun:
     def is_starting(self) -> bool:
         """Whether a test has been started, and its `test_start` listeners are running."""
         return bool(getattr(self._extension, "is_starting", False))
+
+    @property
+    def is_stopping(self) -> bool:
+        """Whether a test has been told to stop, and its counts may still grow."""
+        return self._extension.is_stopping
 
     @property
     def is_exporting(self) -> bool:
@@ -160,12 +171,29 @@ class LiveRun:
 
     @property
     def reset_note(self) -> str:
-        """Says which requests the figures cover, if Locust's statistics were reset in this test; otherwise ""."""
-        if not (self.run and (reset_ns := getattr(self._extension, "reset_ns", 0))):
+        """Says what Locust's tables lack, if a reset has left them with fewer requests than ours; otherwise ""."""
+        if self.is_starting or not (omitted := OMITTED.get(self._extension.environment)):
             return ""
-        after_s = max(0.0, self.elapsed_s(reset_ns))
-        period = "whole test" if self.store.measured() is self.store else "test after its warm-up"
-        return f"the percentiles cover the {period}; Locust's statistics were reset after {after_s:.1f} s"
+        after_s = max(0, self._extension.reset_ns - (self.start_ns or self._extension.test_ns)) / 1e9
+        earlier = some(omitted.requests, "earlier request")
+        text = f"Locust's tables count from the reset at {after_s:.1f} s, and omit {earlier}"
+        return f"{text}, which the percentiles, the live page and the verdict include" if self.run else text
+
+    @property
+    def epoch(self) -> dict[str, int]:
+        """When the last test was started and when it was last reset, in ms. A page sees by them that it is outdated."""
+        return {"test": self._extension.test_ns // 1_000_000, "reset": self._extension.reset_ns // 1_000_000}
+
+    @property
+    def lost_workers(self) -> set[str]:
+        """The workers that are lost. Until the test has stopped they are only silent, and may return."""
+        return self._extension.lost_workers
+
+    @property
+    def responding_workers(self) -> list[Any]:
+        """Locust's `WorkerNode` of each connected worker that is not silent."""
+        nodes = master_of(self._extension.environment).clients.all if self.has_workers else ()
+        return [node for node in nodes if node.id not in self.lost_workers and node.state != STATE_MISSING]
 
     @property
     def has_workers(self) -> bool:
@@ -179,6 +207,8 @@ class LiveRun:
 
     @property
     def users(self) -> int:
+        if self.lost_workers:
+            return sum(node.user_count for node in self.responding_workers)
         return int(runner_of(self._extension.environment).user_count)
 
     @property
@@ -215,7 +245,7 @@ class LiveRun:
     def failures(self) -> list[Failure]:
         """Return the failures so far with their reasons, the most frequent first."""
         raised = [UserError.from_json(one) for one in user_errors(self.store.evidence)]
-        return failures_from(request_errors(runner_of(self._extension.environment)), raised, self.examples())
+        return failures_from(request_errors(all_errors(self._extension.environment)), raised, self.examples())
 
     def examples(self) -> list[Example]:
         """Return the examples of failures so far."""

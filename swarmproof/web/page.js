@@ -44,7 +44,11 @@ function tiles() {
   if (!box.children.length) box.append(...shown.map(([name]) => element("div", {}, element("dt", {}, name), element("dd"))));
   shown.forEach(([, value], place) => setText(box.children[place].lastChild, value));
   const leaders = data.clusters.map(({ leader }) => leader ? `${leader.name}, term ${leader.term}` : "none").join("; ");
-  setText($("setting"), [data.offered && `Offered: ${data.offered}`, leaders && `Leader: ${leaders}`].filter(Boolean).join(" · "));
+  setText($("setting"), [data.period, data.offered && `Offered: ${data.offered}`, leaders && `Leader: ${leaders}`].filter(Boolean).join(" · "));
+  for (const kind of ["workers", "reset"]) {
+    $(`${kind}-note`).hidden = !data.notes[kind];
+    setText($(`${kind}-note`), data.notes[kind] ?? "");
+  }
   $("backlog").hidden = !data.backlog;
   setText($("backlog"), data.backlog);
 }

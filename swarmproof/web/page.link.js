@@ -46,6 +46,7 @@
       setText(link, now.verdict ? `Live page: ${now.verdict}` : "Live page");
       setText(reason, now.reason ?? "");
       link.className = now.class;
+      bar.dispatchEvent(new CustomEvent("standing", { detail: now }));
       if (isFromLivePage && isSubmitted && now.is_loading) {
         isSubmitted = false;
         link.click();

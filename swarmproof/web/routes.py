@@ -37,6 +37,7 @@ from swarmproof.report.topics.examples import examples_view, within_reach
 from swarmproof.report.topics.services import fault_logs
 from swarmproof.targets.runtime.control import ControlError
 from swarmproof.web.actions import BadRequest, carry_out
+from swarmproof.web.counts import of_one_moment, page_counts, with_current_state
 from swarmproof.web.double_clicks import DoubleClicks
 from swarmproof.web.form_fields import describe_form, form_actions
 from swarmproof.web.form_values import StartForm
@@ -61,6 +62,7 @@ ASSETS: Final = {
     "page.actions.js": "text/javascript",
     "page.charts.js": "text/javascript",
     "page.clicks.js": "text/javascript",
+    "page.counts.js": "text/javascript",
     "page.dom.js": "text/javascript",
     "page.elements.js": "text/javascript",
     "page.examples.js": "text/javascript",
@@ -84,6 +86,7 @@ _BAR: Final = (
     '<link rel="stylesheet" href="./swarmproof/asset/page.locust.css">'
     '<div id="swarmproof-bar"><a href="./swarmproof" id="swarmproof-link">Live page</a><span></span></div>'
     '<script src="./swarmproof/asset/page.link.js"></script>'
+    '<script src="./swarmproof/asset/page.counts.js"></script>'
 )
 #: A custom UI keeps its form and its tabs.
 _FORM_AND_TABS: Final = (
@@ -110,12 +113,13 @@ def attach(commander: CommanderView) -> None:
         "extended_tabs": TABS,
         "extended_tables": TABLES,
         "extended_csv_files": [
-            {"href": "./swarmproof/percentiles.csv", "title": "Download percentiles CSV (microseconds, whole test)"},
+            {"href": "./swarmproof/percentiles.csv", "title": "Download percentiles CSV (microseconds)"},
             {"href": "./swarmproof/report", "title": "Open the run report"},
         ],
     }
     app_of(web_ui).register_blueprint(_blueprint(environment, live, base))
 
+    wrap_view(app_of(web_ui), _STATISTICS, of_one_moment(live))
     _prepare_for_load(app_of(web_ui), runner_of(environment))
     reuse_form_options(lambda: live.is_starting or live.is_loading)
     edit_template_arguments(web_ui, lambda shown: shown.update(state=live.page_state))
@@ -169,7 +173,7 @@ def _with_tabs(statistics: Response, live: LiveRun) -> Response:
     tabs = extended_stats(live)
     figures = statistics.get_json()
     give_way()
-    return jsonify(figures | {"extended_stats": tabs, "state": live.page_state})
+    return jsonify(with_current_state(figures, live) | {"extended_stats": tabs})
 
 
 def _blueprint(environment: Environment, live: LiveRun, base: str) -> Blueprint:
@@ -252,7 +256,7 @@ def _blueprint(environment: Environment, live: LiveRun, base: str) -> Blueprint:
     def standing_data() -> Response:
         now = standing(live)
         verdict = "" if now.verdict == NO_RUN else now.verdict
-        state = {"reason": live.phase() or now.summary, "is_loading": live.is_loading}
+        state = {"reason": live.phase() or now.summary, "is_loading": live.is_loading, **page_counts(live)}
         return _fresh(jsonify({"verdict": verdict, "final": now.is_final, "class": now.colour, **state}))
 
     @route("/swarmproof/report")

@@ -18,6 +18,7 @@ from swarmproof.report.pages.locust_tables import bounds_of, figures_of, is_pend
 from swarmproof.report.topics.generator import backlog_text
 from swarmproof.report.topics.metrics import left_out, metric_table, selected
 from swarmproof.report.topics.services import service_series
+from swarmproof.web.counts import notes, period_text
 from swarmproof.web.live_answers import answer_lines
 from swarmproof.web.live_run import LiveRun
 from swarmproof.web.live_verdict import standing, verdict_class
@@ -48,6 +49,8 @@ def view(live: LiveRun, now_ns: int) -> dict[str, Any]:
         "problem": live.problem,
         "users": live.users,
         "backlog": backlog_text(lines[-1]) if live.is_loading and (lines := live.progress()) else "",
+        "notes": notes(live),
+        "period": period_text(live),
         "total": _total(live),
         "rate": round(live.rate(now_ns), 1),
         "offered": f"{load.rate} {load.rate_counts}/s" if (load := live.info().load).rate else "",

@@ -1,10 +1,12 @@
 """`locust` without `-f` in the checkout: headless, in the web UI and with workers, to a verdict."""
 
 import ast
+import csv
 import inspect
 import signal
 import subprocess
 import sys
+from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -16,6 +18,7 @@ import requests
 
 from swarmproof.commands import main_job
 from swarmproof.load.fleet.distributed.loopback_targets import loopback_ports
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory
@@ -121,6 +124,17 @@ def test_master_and_workers(locust: Locust, run: RunDirectory) -> None:
     assert_valid(run, kills=1, exit_code=result.returncode)
     assert [worker.wait(WITHIN_S) for worker in workers] == [0, 0]
     assert_brief(result)
+
+
+@pytest.mark.extended
+def test_reset_stats_leaves_the_same_ramp_out_of_every_table(locust: Locust, run: RunDirectory) -> None:
+    own = run.path.parent / "own"
+    locust(f"-u 6 -r 2 -t 6s --reset-stats --processes 2 --csv {own} MixedEnvelope", rate=None).finish()
+    of_locust = csv.DictReader(Path(f"{own}_stats.csv").read_text().splitlines())
+    ours = csv.DictReader(run.file("requests.csv").read_text().splitlines())
+    counts = Counter({f"{row['Type']} {row['Name']}": int(row["Request Count"]) for row in of_locust if row["Type"]})
+    assert Counter({row["operation"]: int(row["count"]) for row in ours}) == counts
+    assert 0 < counts.total() < LatencyStore.load(run).summary().count
 
 
 def judged(live: RealRun, before: str = "") -> dict[str, Any]:

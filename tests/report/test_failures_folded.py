@@ -75,7 +75,7 @@ def test_a_terminal_is_not_told_what_to_do() -> None:
 
 
 def errors_of(runner):
-    return [error.to_json() for error in request_errors(runner)]
+    return [error.to_json() for error in request_errors(list(runner.errors.values()))]
 
 
 def runner(*errors: StatsError) -> Any:

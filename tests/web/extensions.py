@@ -21,4 +21,8 @@ def extension_of(run: RunDirectory | None, state: str, *, start_ns: int = 0, sto
         end_ns=0,
         problem="",
         is_master=False,
+        is_stopping=False,
+        lost_workers=set(),
+        test_ns=0,
+        reset_ns=0,
     )

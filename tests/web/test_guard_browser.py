@@ -98,7 +98,6 @@ def start_edit_reset_and_stop(page: Page, ui: Ui) -> None:
     page.get_by_label("Colour").fill("blue")
     page.get_by_label("Bucket").fill("new")
     page.get_by_role("button", name="Start").click()
-    # Locust caches this reply for two seconds. A page that has read a stale "ready" stays at the start form.
     wait_until(lambda: ui.send("GET", "/stats/requests").json()["state"] == "running", "the running test")
     page.reload()
     assert [ui.inspect()["options"][name] for name in ("colour", "s3_v10_bucket")] == ["blue", "new"]

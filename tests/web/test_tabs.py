@@ -6,6 +6,7 @@ import pytest
 from playwright.sync_api import Locator, Page, expect
 
 from swarmproof.records.measurements.latency import LatencyRecorder, LatencyStore
+from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.pages.locust_sections import tables_html
@@ -60,6 +61,13 @@ def test_percentiles_have_the_rows_and_texts_of_the_report() -> None:
     _, rows = percentile_table(live.store, names_with_total(live.store))
     assert [[cell.text for cell in row] for row in response.rows] == rows
     assert [row[0] for row in rows] == ["get", "put", "all"]
+
+
+def test_the_total_says_that_it_leaves_out_connection_attempts() -> None:
+    live = live_with({"kv get": [(0, 1)] * 3, "kv connect": [(0, 1)]})
+    live.store.evidence.note_role("kv connect", Role.CONNECT)
+    response, _ = percentiles_panel(live)
+    assert (response.rows[-1][1].value, "kv connect" in response.note) == (3, True)
 
 
 @pytest.mark.parametrize(

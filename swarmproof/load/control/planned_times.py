@@ -23,8 +23,6 @@ from swarmproof.load.options.profiles import profile_of
 from swarmproof.records.run.read_protocol import end_load_file
 from swarmproof.records.run_directory import RunDirectory
 
-#: Master to workers: the plan's warm-up is over.
-WARM: Final = "swarmproof_warm"
 _LOOK_EVERY_S: Final = 0.25
 
 

@@ -34,6 +34,8 @@ class RunSettings:
     warm_up_s: float = 0.0
     #: True during that time, and with `--reset-stats` until all users are spawned.
     is_warming_up: bool = False
+    #: Counts the master's tests and the resets of its statistics; 0 if it does not run swarmproof.
+    resets: int = 0
     #: The `host` and `port` of each user class, by its name, after the plan was applied.
     hosts: Mapping[str, str | None] = field(default_factory=dict)
     ports: Mapping[str, int | str] = field(default_factory=dict)

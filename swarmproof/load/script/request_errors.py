@@ -1,5 +1,6 @@
 """Locust's table of errors as run.json and the web UI list it."""
 
+from collections.abc import Sequence
 from heapq import nlargest
 from typing import TYPE_CHECKING, Final
 
@@ -8,7 +9,7 @@ from swarmproof.records.examples.folding import OTHERS
 from swarmproof.records.run.load_info import RequestError
 
 if TYPE_CHECKING:
-    from locust.runners import Runner
+    from locust.stats import StatsError
 
 #: Bounds of what is kept in run.json and compared, the most frequent first: a server that answers each request with
 #: another page must neither fill a disk nor keep a busy load generator reading.
@@ -16,9 +17,8 @@ KEPT_TEXTS: Final = 2_000
 KEPT_CHARS: Final = 2_000
 
 
-def request_errors(runner: Runner) -> list[RequestError]:
+def request_errors(errors: Sequence[StatsError]) -> list[RequestError]:
     """Return the most frequent rows of Locust's table of errors, and one for the rest."""
-    errors = list(runner.errors.values())
     kept = nlargest(KEPT_TEXTS, errors, key=lambda error: error.occurrences) if len(errors) > KEPT_TEXTS else errors
     found = [
         RequestError(

@@ -6,10 +6,12 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final, NamedTuple
 
+from swarmproof.core.listing import name_some
 from swarmproof.core.yielding import interruptible
 from swarmproof.judge.outages.recovery import RecoveryTime, bound_of
 from swarmproof.records.measurements.histogram import supports
 from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore, Summary
+from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import OUTAGES_CSV, RunDirectory
 from swarmproof.report.changes.detection import FACTOR, NOTICEABLE_US
@@ -89,6 +91,8 @@ def percentile_tables(store: LatencyStore) -> list[Table]:
         "Measured from when each request was due. A percentile needs enough requests, such as 100 for p99. "
         "Unknown means that a request may or may not have taken effect."
     )
+    if None in names and (connects := sorted(store.rows_in(Role.CONNECT))):
+        response_note += f" The row “all” leaves out connection attempts ({name_some(connects)})."
     service_note = "Measured from when each request was sent, without its wait for the generator or a connection."
     if late:
         others = f" and {some(len(late) - _MAX_NAMED, 'other')}" if late[_MAX_NAMED:] else ""

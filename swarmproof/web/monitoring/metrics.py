@@ -29,6 +29,7 @@ from swarmproof.core.redaction.urls import without_path_tokens
 from swarmproof.core.yielding import interruptible
 from swarmproof.load.control.environment_state import SCHEDULER
 from swarmproof.load.locust_adapter.environment.parts import app_of
+from swarmproof.load.locust_adapter.statistics import all_errors
 from swarmproof.load.options.own import is_planned, own_option
 from swarmproof.load.options.timeouts import METRICS_WAIT_S
 from swarmproof.load.process.measuring.generator_health import GeneratorHealth
@@ -204,9 +205,8 @@ class RunCollector(Collector):
                 quantiles.add_sample(quantiles.name, labels, histogram.percentile_us(quantile * 100) / 1e6)
             quantiles.add_sample(f"{quantiles.name}_sum", {"operation": operation}, histogram.sum_us / 1e6)
             quantiles.add_sample(f"{quantiles.name}_count", {"operation": operation}, histogram.total)
-        of_locust = self._of.environment.runner.errors if self._of.environment.runner is not None else {}
         by_labels: Counter[tuple[str, str]] = Counter()  # GET and POST of one name are one series
-        for error in interruptible(list(of_locust.values())):
+        for error in interruptible(all_errors(self._of.environment)):
             series = without_path_tokens(str(error.name)), error_kind(StatsError.parse_error(error.error))
             if series in by_labels or len(by_labels) < MAX_ERRORS:
                 by_labels[series] += error.occurrences

@@ -131,7 +131,7 @@ REPLACED = {
     "runners": "CPU_WARNING_THRESHOLD",
     "script_class": "__init__ on_start on_stop",
     "socket": "_wait recv recv_into",
-    "stats": "log_error log_request",
+    "stats": "log_error log_request reset_all",
     "task_set": "_sleep execute_next_task execute_task get_next_task on_start on_stop",
     "test_start": "fire",
     "user": "_taskset_instance on_stop run",

@@ -135,8 +135,8 @@ def test_a_killed_worker_is_named_lost_and_what_it_sent_is_in_the_history(tmp_pa
     run = RunDirectory.open(latest)
     load = json.loads(run.file(RUN_JSON).read_text())["load"]
     assert len(load["lost_workers"]) == 1, output
-    # It recorded about six hundred a second into the run directory, and reports every three seconds.
-    assert 0 <= load["unreported_requests"] < 5000
+    assert load["unreported_requests"] == 0
+    assert locust_count(output) == LatencyStore.load(run).summary("clock tick").count
     assert load["unsalvaged_requests_about"] == 0
     assert "one worker was lost: " in output
     processes = {operation.process for operation in read_operations(run)}

@@ -43,6 +43,8 @@ class LostWorkers:
         #: Until `settle`, the workers that are silent.
         self.lost: set[str] = set()
         self.returned: set[str] = set()
+        #: After the load: the silent workers of this machine whose connection is closed, and from `settle` on all lost.
+        self.gone: set[str] = set()
         #: Whether all workers had left or were leaving when the load ended.
         self.have_all_left = False
         self._leaving: dict[str, dict[str, int]] = {}  # those that have announced it, with their remaining users
@@ -150,6 +152,8 @@ class LostWorkers:
                 self._exits_at[node.id] = self._stopped_s + (left_s := heartbeats.exits_in_s(node))
                 if node.id in self.lost and left_s > 0:
                     logger.warning("waiting up to %.0f s for worker %s, whose users may still run", left_s, node.id)
+            elif node.id in self.lost & self._on_disk and not heartbeats.is_connected(self._runner, node):
+                self.gone.add(node.id)
             heartbeats.release(node)
 
     def may_be_cut_off(self, worker: str) -> bool:
@@ -164,6 +168,7 @@ class LostWorkers:
             self._note_absence(self._stopped_s, runners.HEARTBEAT_LIVENESS * runners.HEARTBEAT_INTERVAL)
         self._is_settled = True
         self.lost |= incomplete
+        self.gone |= self.lost
         for worker in self.lost:  # Locust's web UI would show "stopping" for as long as they are listed
             self._runner.clients.pop(worker, None)
         if self.lost or not self._members:

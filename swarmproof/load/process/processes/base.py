@@ -106,7 +106,6 @@ class RunExtension:
         prepend_listener(events.test_stopping, lambda **_: script_exit.note_stopping())
         events.test_stopping.add_listener(self._on_test_stopping)
         events.test_stop.add_listener(self._on_test_stop)
-        events.spawning_complete.add_listener(self._on_spawned)
         events.quitting.add_listener(lambda **_: background_errors.count_all())
         events.quitting.add_listener(lambda **_: script_exit.note_quitting())
         events.quit.add_listener(self._on_quit)
@@ -179,8 +178,10 @@ class RunExtension:
             recorder.evidence.users_until_s = self._blocked.users_seen_ns // 1_000_000_000
 
     def _on_test_stop(self, **_: Any) -> None:
-        if self._ticker is None:
-            return  # it never began
+        if self._ticker is None:  # it never began or is not recorded, but Locust's page shows its last counts
+            recorder.gather()
+            self._report()
+            return
         ticker, self._ticker = self._ticker, None
         try:
             self._pending_checks.wait()
@@ -241,14 +242,6 @@ class RunExtension:
     @property
     def _is_warming_up(self) -> bool:
         return self.settings.is_warming_up
-
-    def _on_spawned(self, **_: Any) -> None:
-        if not self.settings.warm_up_s:
-            self.end_warm_up()
-
-    def end_planned_warm_up(self, **_: Any) -> None:
-        self.end_warm_up()
-        self.environment.stats.reset_all()  # as Locust does for --reset-stats
 
     def end_warm_up(self) -> None:
         self._write_script_records()

@@ -17,7 +17,7 @@ from locust.runners import STATE_RUNNING, STATE_SPAWNING, MasterRunner
 
 from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.load.control.interrupts import interrupted
-from swarmproof.load.control.planned_times import WARM, PlannedTimes, warm_up_s
+from swarmproof.load.control.planned_times import PlannedTimes, warm_up_s
 from swarmproof.load.control.ramps import level_of
 from swarmproof.load.fleet.distributed import loopback_targets
 from swarmproof.load.fleet.distributed.descriptors import make_room_for
@@ -39,7 +39,6 @@ from swarmproof.load.process.processes.error_reports import ErrorReports
 from swarmproof.load.process.processes.run_records import RunRecords
 from swarmproof.load.process.processes.setup_phase import SetupPhase
 from swarmproof.load.process.processes.shutdown import Shutdown
-from swarmproof.load.process.processes.statistics_reset import StatisticsReset
 from swarmproof.load.process.verdicts.claims import needs_records
 from swarmproof.load.setups.registry import SETUPS
 from swarmproof.load.startup import labels, tolerances
@@ -78,10 +77,12 @@ class Commander(RunExtension):
         #: The thresholds of the command line or the start form, when the test began.
         self.limits: dict[str, str] = {}
         self.timer = RunTimer(environment, self._on_users_start, self._on_setup_timeout)
-        self._planned = PlannedTimes(environment, self.end_planned_warm_up, self._end_as_planned)
+        self._planned = PlannedTimes(environment, self.end_warm_up, self._end_as_planned)
         self._starter: Any = None  # the greenlet that starts a test in the web UI, until that test stops
         self._stopper: Any = None  # the greenlet that is stopping it
-        self._reset = StatisticsReset()
+        self._has_final_counts = False
+        #: When the last test was started in the web UI (monotonic); 0 before the first.
+        self.test_ns = 0
         self._home = RunHome(environment.parsed_options)
         self._aborts: AbortChecks | None = None
         self._conclusion = RunConclusion(environment)
@@ -104,7 +105,9 @@ class Commander(RunExtension):
             self.setups = SetupPhase(self.environment, self.timer, self._discard_previous_test)
         if (is_planned(options := options_of(self.environment)) or self.setups) and options.headless:
             handle_sigterm_in_shape(runner_of(self.environment), self._interrupt)
-        self.environment.events.reset_stats.add_listener(self._on_reset_stats)
+        self._records.resets.listen()
+        self.environment.events.spawning_complete.add_listener(self._on_spawned)
+        prepend_listener(self.environment.events.worker_report, self._records.screen_statistics)
         self.environment.events.worker_report.add_listener(self._records.workers.receive)
         self.environment.events.quitting.add_listener(self._on_quitting)
         prepend_listener(self.environment.events.quitting, self._conclude)  # Locust calls them in reverse order
@@ -173,7 +176,7 @@ class Commander(RunExtension):
     @property
     def reset_ns(self) -> int:
         """When Locust's statistics were last reset in this test (monotonic); 0 if never."""
-        return self._reset.at_ns
+        return self._records.resets.at_ns
 
     @property
     def is_starting(self) -> bool:
@@ -181,6 +184,11 @@ class Commander(RunExtension):
         if self.setups and self.setups.is_running:
             return True
         return bool(self._starter) and runner_of(self.environment).state not in (STATE_SPAWNING, STATE_RUNNING)
+
+    @property
+    def is_stopping(self) -> bool:
+        """Whether a test in the web UI has been told to stop, and its counts may still grow."""
+        return bool(self._stopper) and not self._has_final_counts
 
     @property
     def is_judging(self) -> bool:
@@ -199,6 +207,7 @@ class Commander(RunExtension):
     def html_sections(self, theme: str) -> str:
         """Return our sections of Locust's HTML report."""
         render: Callable[[LatencyStore, RunDirectory | None, str], str] = FEATURES["locust-sections"]
+        self._records.workers.merge()
         with self._conclusion.publishing_progress(self.run):
             return render(self.store.measured(), self.run, theme)
 
@@ -207,6 +216,7 @@ class Commander(RunExtension):
     def _discard_previous_test(self) -> None:
         """Call it before the script's setups and listeners run, because they may stop the new test."""
         if self.environment.web_ui:
+            self.test_ns = time.monotonic_ns()
             self._conclusion.wait()  # new writes must not meet the final reads of the previous test
             self._records.clear()
             self._errors.expect_test()
@@ -218,7 +228,7 @@ class Commander(RunExtension):
         self._starter = gevent.getcurrent() if self.environment.web_ui else None
         if not self.setups:
             self._discard_previous_test()
-        self._reset = StatisticsReset()
+        self._records.resets.begin_test()
         super()._before_test_start()
 
     def _begin(self) -> bool:
@@ -317,25 +327,14 @@ class Commander(RunExtension):
         self._records.add(delta)
 
     def _on_spawned(self, **_: Any) -> None:
-        if self.run and self.environment.reset_stats and not (self._is_warming_up or self._records.ending.stopping_ns):
-            self._on_reset_stats()  # Locust resets after every change of the users
-        super()._on_spawned()
+        if not self.settings.warm_up_s:
+            self.end_warm_up()
 
     def end_warm_up(self) -> None:
         super().end_warm_up()
         if self.run and self._is_warming_up and not self._records.ending.stopping_ns:
             replace(self.settings, is_warming_up=False).store(self.environment.parsed_options)
-            self._reset.note(ends_warm_up=True)
-            self._records.end_warm_up(self.reset_ns)
-
-    def end_planned_warm_up(self, **_: Any) -> None:
-        super().end_planned_warm_up()
-        if self.is_master:
-            runner_of(self.environment).send_message(WARM)
-
-    def _on_reset_stats(self, **_: Any) -> None:
-        self._reset.note()
-        self._records.workers.unreported.reset()
+            self._records.end_warm_up(self._records.resets.end_warm_up())
 
     # The end of a test.
 
@@ -382,11 +381,10 @@ class Commander(RunExtension):
 
     def _on_test_stopping(self, **_: Any) -> None:
         self._starter, self._stopper = None, gevent.getcurrent() if self.environment.web_ui else None
+        self._has_final_counts = False
         self._planned.cancel()
         if self._aborts:
             self._aborts.cancel()
-        if self.run and not self._records.ending.stopping_ns:
-            self._reset.observe(self.run, self.start_ns)
         # Ctrl-C in a terminal also reaches the workers of `--processes`, which may be quicker.
         has_workers = not self._records.workers.have_all_left or interrupted.is_set()
         is_quitting = self._shutdown.has_begun
@@ -405,6 +403,7 @@ class Commander(RunExtension):
             if not self._shutdown.has_begun:
                 with self._conclusion.publishing_progress(self.run):
                     self._records.workers.wait_after_stop()
+            self._has_final_counts = True
             self._records.finish(is_last=False)
             if not self._shutdown.has_begun and self.run is not None:
                 self._conclusion.conclude_in_background(self.run, self.store, self._records.export)

@@ -13,8 +13,10 @@ from locust.runners import MasterRunner
 from swarmproof.core.details import wants_details
 from swarmproof.load.control import fast_requests
 from swarmproof.load.control.environment_state import SCHEDULER, USED_UP_FEEDS
+from swarmproof.load.fleet.distributed.lost_requests import statistics_in
 from swarmproof.load.fleet.distributed.worker_files import WORKER_FILES
 from swarmproof.load.locust_adapter.environment.parts import runner_of
+from swarmproof.load.locust_adapter.statistics import all_errors, take_statistics
 from swarmproof.load.options.own import is_planned, own_option
 from swarmproof.load.options.profiles import profile_of
 from swarmproof.load.process.measuring.generator_health import GeneratorHealth
@@ -25,6 +27,7 @@ from swarmproof.load.process.measuring.user_records import UserRecords
 from swarmproof.load.process.output.load_info import describe_load, evidence_of, kernel_times
 from swarmproof.load.process.output.queue_counts import queue_counts
 from swarmproof.load.process.processes.load_end import LoadEnd
+from swarmproof.load.process.processes.statistics_reset import StatisticsResets
 from swarmproof.load.process.processes.worker_reports import WorkerReports
 from swarmproof.load.script.request_errors import request_errors
 from swarmproof.load.tracking.recorder import recorder
@@ -51,7 +54,8 @@ class RunRecords:
         self._environment = environment
         #: Records the users of a local runner; a master has None.
         self.loading = None if isinstance(environment.runner, MasterRunner) else UserRecords(environment, self.add)
-        self.workers = WorkerReports(runner_of(environment), self.add, self._add_worker_report)
+        self.workers = WorkerReports(runner_of(environment), self.add, self._add_worker_report, self._add_unreported)
+        self.resets = StatisticsResets(environment)
         #: None if the test is not recorded.
         self.run: RunDirectory | None = None
         #: When the load began and ended (monotonic); 0 while it has not.
@@ -130,6 +134,18 @@ class RunRecords:
             self._split.add(delta.pop("split"))
         self.store.add(delta)
 
+    def _add_unreported(self, delta: Delta) -> None:
+        self.add(delta)
+        found = statistics_in(delta, self._environment.stats)
+        self.resets.add_unreported(found, delta["clock"][0], is_warm_up=bool(delta.get("warm_up")))
+
+    def screen_statistics(self, client_id: str, data: dict[str, Any], **_: Any) -> None:
+        """The first listener of `worker_report`. It takes out what Locust's tables have already, or must not have."""
+        if self.workers.unreported.is_salvaged(client_id):
+            take_statistics(data)
+        else:
+            self.resets.screen(client_id, data)
+
     def _add_worker_report(self, worker: str, report: dict[str, Any]) -> None:
         self.health.add_report(worker, report["health"])
         self.offered.add(report["offered"])
@@ -178,6 +194,7 @@ class RunRecords:
     def note_stopped(self) -> None:
         """Set the end of the load, after the users have stopped."""
         self.workers.stop_clocks()
+        self.workers.salvage()  # Locust writes its --html before the last reports are awaited
         self.end_ns = self.store.end_ns = self.ending.note_stopped(self.run)
 
     def note_quit(self) -> None:
@@ -198,6 +215,8 @@ class RunRecords:
             self._examples.finish()
         if self.run is None:
             return
+        with contextlib.suppress(OSError):  # it is only a note
+            self.resets.observe(self.run, self.start_ns)
         if self._split:
             with contextlib.suppress(OSError):  # no verdict depends on it
                 self._split.write(self.run, self.store.evidence.redirects)
@@ -229,7 +248,7 @@ class RunRecords:
             aborted=self.ending.aborted,
             fast_requests_would_help=fast_requests.would_help(environment),
             used_up_feeds=[UsedUpFeed.from_json(one) for one in feeds],
-            errors=request_errors(runner_of(environment)),
+            errors=request_errors(all_errors(environment)),
         )
         for entries in (
             self.health.facts(),

@@ -11,7 +11,6 @@ import gevent
 from locust.env import Environment
 from locust.exception import RPCError
 
-from swarmproof.load.control.planned_times import WARM
 from swarmproof.load.fleet.distributed import clock_offsets
 from swarmproof.load.fleet.distributed.departure import Departure
 from swarmproof.load.fleet.distributed.last_reports import SILENCE_S
@@ -29,6 +28,7 @@ from swarmproof.load.process.measuring.generator_health import ProcessHealth
 from swarmproof.load.process.measuring.user_records import UserRecords
 from swarmproof.load.process.processes.base import RunExtension
 from swarmproof.load.process.processes.error_reports import send_to_master
+from swarmproof.load.process.processes.statistics_reset import WorkerResets
 from swarmproof.load.process.verdicts.claims import needs_records
 from swarmproof.load.script.script_exit import exit_status, script_exit
 from swarmproof.load.startup.run_directory import is_same_directory
@@ -59,10 +59,11 @@ class WorkerExtension(RunExtension):
         self._departure = Departure(environment, self._slots)
         clock_offsets.attach(runner_of(environment), lambda: self._process)
         runner_of(environment).register_message(RESEND, self._on_resend)
-        runner_of(environment).register_message(WARM, self.end_planned_warm_up)
+        self._resets = WorkerResets(environment, self.end_warm_up)
 
     def listen(self) -> None:
         super().listen()
+        self._resets.listen()
         self.environment.events.report_to_master.add_listener(self._on_report_to_master)
         self.environment.events.quitting.add_listener(self._on_quitting)
         send_to_master(self.environment)
@@ -71,6 +72,10 @@ class WorkerExtension(RunExtension):
     def _announce_users(self) -> None:
         if self.is_recording:
             runner_of(self.environment).send_message(USERS_START, {"at_ns": time.monotonic_ns(), "clock": clock_name()})
+
+    def _before_test_start(self, **_: Any) -> None:
+        self._resets.begin_test()
+        super()._before_test_start()
 
     def _begin(self) -> bool:
         options, settings = self.environment.parsed_options, self.settings
@@ -94,6 +99,7 @@ class WorkerExtension(RunExtension):
         self.loading.start(directory, process)
         self._slots.start()
         self._process, self._requests_before = process, self.environment.stats.total.num_requests
+        self._resets.take_removed()
         hello = {
             "process": process,
             "is_remote": self._shipper.is_remote,
@@ -144,7 +150,8 @@ class WorkerExtension(RunExtension):
             self.loading.flush()
             wants_receipt = self._is_exiting or (self._has_ended and self._shipper.is_behind)
             self._receipts.awaited += wants_receipt
-            counted, self._requests_before = max(0, data["stats_total"]["num_requests"] - self._requests_before), 0
+            requests = data["stats_total"]["num_requests"] + self._resets.take_removed()
+            counted, self._requests_before = max(0, requests - self._requests_before), 0
             data[REPORT_KEY] = self._shipper.take() | {
                 "counted": 0 if self._has_ended else counted,
                 "health": self._health.add(self.loading.probe.take()),

@@ -18,6 +18,7 @@ from swarmproof.load.fleet.distributed.worker_counts import WorkerCounts
 from swarmproof.load.tracking.internal_errors import internal_errors
 from swarmproof.records.clock import Reading
 from swarmproof.records.measurements.latency import Delta, LatencyStore
+from swarmproof.records.measurements.latency_recorder import INVALID_DELTA
 from swarmproof.records.merging.merger import Merger
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.progress import ProgressLine
@@ -28,14 +29,21 @@ logger = logging.getLogger("swarmproof.fleet")
 
 
 class WorkerReports:
-    """`add` gets each delta, and `on_report` the worker's id with the whole report. A local runner gets no reports."""
+    """`add` gets each delta, and `on_report` the worker's id with the whole report. A local runner gets no reports.
+
+    `add_unreported` gets the deltas that only a lost worker's file has.
+    """
 
     def __init__(
-        self, runner: Runner, add: Callable[[Delta], None], on_report: Callable[[str, dict[str, Any]], None]
+        self,
+        runner: Runner,
+        add: Callable[[Delta], None],
+        on_report: Callable[[str, dict[str, Any]], None],
+        add_unreported: Callable[[Delta], None],
     ) -> None:
         # A local runner never calls `receive_into` or `wait_after_quit`, and nothing else uses a master's parts.
         self._runner = cast("MasterRunner", runner)
-        self._add, self._on_report = add, on_report
+        self._add, self._on_report, self._add_unreported = add, on_report, add_unreported
         self._losses = LostWorkers(self._runner)
         self._receiver: Receiver | None = None
         self._merger: Merger | None = None
@@ -93,6 +101,7 @@ class WorkerReports:
     def note_hello(self, worker: str, process: str, *, has_files_here: bool) -> None:
         self._counts.note_recording(worker, process)
         if has_files_here:
+            self.unreported.note_recording(worker, process)
             self._losses.has_files_here(worker)
         self._recording.add(worker)
         self._outstanding.heard(worker, is_last=False)
@@ -139,9 +148,24 @@ class WorkerReports:
         assert self._merger is not None
         for delta in report["examples"]:
             self._add(delta)
+        if self.unreported.is_salvaged(worker):
+            self.salvage()
+            return
         for digest in report["digests"]:
             self._merger.add(str(report["process"]), digest)
-        self.unreported.heard(worker, sum(digest["requests"] for digest in report["digests"]))
+        self.unreported.heard(worker, report["digests"])
+
+    def salvage(self) -> None:
+        """Pass on all that has arrived, and what the workers that are gone have only written to their files."""
+        self.merge()
+        if not (self._receiver and self._run):
+            return
+        for worker in sorted(self._losses.gone):
+            try:
+                for delta in self.unreported.salvage(worker, self._run):
+                    self._add_unreported(delta)
+            except INVALID_DELTA as error:  # the judge reports a damaged file
+                logger.error("the live figures lack the last records of worker %s: %r", worker, error)
 
     def stop_clocks(self) -> None:
         if self._clocks:
@@ -150,6 +174,7 @@ class WorkerReports:
     def wait_after_stop(self) -> None:
         """Wait for the last reports of workers that stay for another test."""
         self._losses.settle(self._outstanding.wait(self._awaits_return))
+        self.salvage()
 
     def wait_after_quit(self) -> None:
         """Wait for the last reports of all workers, including those that Locust has forgotten."""
@@ -158,7 +183,7 @@ class WorkerReports:
             self._runner, self._outstanding.progress, self._expects_more, self._awaits_return
         )
         self._losses.settle(silent | self._recording)
-        self.merge()
+        self.salvage()
 
     def _awaits_return(self) -> bool:
         return any(map(self._losses.may_be_cut_off, self._recording))
