@@ -135,6 +135,7 @@ def test_what_a_pause_could_explain_is_undecided(tmp_path, client):
     code, verdict, contents = run(
         tmp_path,
         *limits,
+        *["--rate=12"] * client,  # without one, the times of swarmproof's users leave the pause out
         orders=90,
         mode="slow",
         client=client,
