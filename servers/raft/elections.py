@@ -13,6 +13,11 @@ from swarmproof.servers.raft.types import NotLeader
 class Elections(CoreState):
     # --- campaigning -------------------------------------------------------------------------------------------
 
+    def hasten_first_election(self) -> None:
+        """A new cluster has no leader to wait for, so its first member campaigns at the next tick."""
+        if self.term == 0 and self.node_id == min(self.config.members):
+            self._elapsed = self._timeout
+
     def _campaign(self) -> None:
         """The election timer ran out."""
         self.become_pre_candidate()

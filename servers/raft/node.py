@@ -168,6 +168,7 @@ class RaftNode:
     def start(self) -> None:
         for link in self.links.values():
             link.start()
+        self.core.hasten_first_election()
         self._next_tick_s = time.monotonic() + self.options.tick_s
         self._timer = self._loop.timer(self.options.tick_s, self.options.tick_s)
         self._timer.start(self._guarded, self._on_timer)
@@ -179,10 +180,14 @@ class RaftNode:
             self.core.transfer_leadership()
             self.wake()
             deadline_s = time.monotonic() + TRANSFER_S
-            while self.core.is_leader and time.monotonic() < deadline_s:
+            while self.core.is_leader and self._has_successor() and time.monotonic() < deadline_s:
                 gevent.sleep(self.options.tick_s)
         self._answer_all_waiting(UNKNOWN_LOST)
         self._flush_clients()
+
+    def _has_successor(self) -> bool:
+        """There is none when the whole cluster is stopped."""
+        return any(link.connected for link in self.links.values())
 
     def stop(self) -> None:
         if self._timer is not None:
