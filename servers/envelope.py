@@ -26,7 +26,7 @@ from functools import partial
 from typing import Any
 
 import gevent
-from prometheus_client import CollectorRegistry
+lazy from prometheus_client import CollectorRegistry
 
 from swarmproof.protocols.envelope import (
     HEADER_BYTES,
@@ -57,11 +57,11 @@ from swarmproof.servers.arguments import (
 from swarmproof.servers.connection import OPEN, RECEIVED, RECEIVED_VIEW, Connection
 from swarmproof.servers.connection_group import ConnectionGroup, Limits
 from swarmproof.servers.log_lines import log
-from swarmproof.servers.metrics import ConnectionCollector, CounterSource, serve_metrics
 from swarmproof.servers.planting import add_bug_option, planted
 from swarmproof.servers.serving import Acceptor, listen, run, serve_until_stopped
-from swarmproof.servers.workers import Worker, serve_in_workers
 lazy from swarmproof.servers.envelope_bugs import BUGS
+lazy from swarmproof.servers.metrics import ConnectionCollector, CounterSource, serve_metrics
+lazy from swarmproof.servers.workers import Worker, serve_in_workers
 
 DEFAULT_PORT = 9000
 MAX_CLIENTS = 100
@@ -366,10 +366,11 @@ def parse_arguments(argv: list[str] | None = None) -> argparse.Namespace:
 
 def serve(arguments: argparse.Namespace, sock: socket.socket, worker: Worker | None = None) -> int:
     server = EnvelopeServer(arguments)
-    registry = CollectorRegistry()
-    registry.register(ConnectionCollector("envelope", server.group))
-    registry.register(CounterSource(server.counters))
-    serve_metrics(arguments, registry, server.group, worker)
+    if arguments.metrics_port is not None:
+        registry = CollectorRegistry()
+        registry.register(ConnectionCollector("envelope", server.group))
+        registry.register(CounterSource(server.counters))
+        serve_metrics(arguments, registry, server.group, worker)
     code = serve_until_stopped(
         "envelope",
         [Acceptor(sock, server.group.accept)],

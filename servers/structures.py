@@ -11,7 +11,7 @@ import time
 from functools import partial
 from typing import Any
 
-from prometheus_client import CollectorRegistry
+lazy from prometheus_client import CollectorRegistry
 
 from swarmproof.protocols.structures import MessageDecoder, Reply, Request, decode_request, encode_reply
 from swarmproof.servers.arguments import (
@@ -23,10 +23,10 @@ from swarmproof.servers.arguments import (
 from swarmproof.servers.connection import CLOSED, OPEN, RECEIVED_VIEW, Connection
 from swarmproof.servers.connection_group import ConnectionGroup, Limits
 from swarmproof.servers.log_lines import log
-from swarmproof.servers.metrics import ConnectionCollector, serve_metrics_port
 from swarmproof.servers.planting import add_bug_option, planted
 from swarmproof.servers.serving import Acceptor, listen, run, serve_until_stopped
 from swarmproof.servers.structures_state import Structures
+lazy from swarmproof.servers.metrics import ConnectionCollector, serve_metrics_port
 lazy from swarmproof.servers.structures_bugs import BUGS
 
 DEFAULT_PORT = 9600

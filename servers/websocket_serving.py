@@ -18,9 +18,9 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any, NamedTuple, cast
 
-from prometheus_client import CollectorRegistry
-from prometheus_client.exposition import CONTENT_TYPE_PLAIN_0_0_4, generate_latest
 from websockets.frames import Frame, Opcode
+lazy from prometheus_client import CollectorRegistry
+lazy from prometheus_client.exposition import CONTENT_TYPE_PLAIN_0_0_4, generate_latest
 
 from swarmproof.protocols.websocket import (
     MAX_MESSAGE_BYTES,
@@ -53,10 +53,10 @@ from swarmproof.servers.connection import (
 )
 from swarmproof.servers.connection_group import ConnectionGroup, Limits
 from swarmproof.servers.log_lines import log
-from swarmproof.servers.metrics import ConnectionCollector, CounterSource, serve_metrics
 from swarmproof.servers.serving import Acceptor, OnConnection, listen, serve_until_stopped
-from swarmproof.servers.tls import TlsSocket, server_context
-from swarmproof.servers.workers import Worker, serve_in_workers
+lazy from swarmproof.servers.metrics import ConnectionCollector, CounterSource, serve_metrics
+lazy from swarmproof.servers.tls import TlsSocket, server_context
+lazy from swarmproof.servers.workers import Worker, serve_in_workers
 
 MAX_CLIENTS = 10_000  # idle connections are what WebSockets are for
 HANDSHAKE_TIMEOUT_S = 10.0  # a handshake is one small request; slower is a slow loris
@@ -138,9 +138,10 @@ class WebSocketService:
             refusal=REFUSED_AT_CAPACITY,
             refuse_requests=True,
         )
-        self.registry = CollectorRegistry()
-        self.registry.register(ConnectionCollector(name, self.group))
-        self.registry.register(CounterSource(self.counters))
+        if self.metrics_here or arguments.metrics_port is not None:
+            self.registry = CollectorRegistry()
+            self.registry.register(ConnectionCollector(name, self.group))
+            self.registry.register(CounterSource(self.counters))
         self.set_up(arguments)
 
     def set_up(self, arguments: argparse.Namespace) -> None:
@@ -443,7 +444,8 @@ def serve_websocket(
             def accept(client: Any, address: Any) -> None:
                 group.accept(cast(socket.socket, TlsSocket(client, context)), address)
 
-        serve_metrics(arguments, service.registry, group, worker)
+        if arguments.metrics_port is not None:
+            serve_metrics(arguments, service.registry, group, worker)
         announce = worker.announce if worker else None
         code = serve_until_stopped(name, [Acceptor(sock, accept)], drain=group.drain, announce=announce)
         group.abort_all()

@@ -29,7 +29,7 @@ from swarmproof.servers.serving import (
     listen,
     print_line,
 )
-from swarmproof.servers.worker_metrics import WorkersMetrics
+lazy from swarmproof.servers.worker_metrics import WorkersMetrics
 
 EXIT_WORKER_DIED = 1
 START_DEADLINE_S = 30.0

@@ -2,7 +2,7 @@
 
 import argparse
 
-from prometheus_client import CollectorRegistry
+lazy from prometheus_client import CollectorRegistry
 
 from swarmproof.protocols.f00d import MAX_PAYLOAD_BYTES
 from swarmproof.servers.arguments import (
@@ -15,15 +15,15 @@ from swarmproof.servers.arguments import (
     size_bytes,
 )
 from swarmproof.servers.connection_group import Limits
-from swarmproof.servers.f00d.admin import admin_door
 from swarmproof.servers.f00d.device import MAX_KEPT_PACKETS, Device, DeviceConnection
 from swarmproof.servers.f00d.device_metrics import MAX_DEVICES, DeviceMetrics
 from swarmproof.servers.f00d.script import DEFAULT_DELAY_S, BadScript, Mode, Script, parse_script
 from swarmproof.servers.log_lines import log
-from swarmproof.servers.metrics import ConnectionCollector, serve_metrics_port
 from swarmproof.servers.planting import add_bug_option, planted
 from swarmproof.servers.serving import run, serve_until_stopped
+lazy from swarmproof.servers.f00d.admin import admin_door
 lazy from swarmproof.servers.f00d.bugs import BUGS
+lazy from swarmproof.servers.metrics import ConnectionCollector, serve_metrics_port
 
 DEFAULT_PORT = 9000
 MAX_CLIENTS = 10_000  # thousands of devices, each with its connection

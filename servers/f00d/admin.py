@@ -16,7 +16,7 @@ import orjson
 
 from swarmproof.servers.f00d.device import Device
 from swarmproof.servers.f00d.script import MAX_STEP_S, BadScript, Script, parse_script
-from swarmproof.servers.metrics import METHOD_NOT_ALLOWED, NOT_FOUND, Answer, SideDoor
+from swarmproof.servers.side_door import METHOD_NOT_ALLOWED, NOT_FOUND, Answer, SideDoor
 
 ADMIN_HOST = "127.0.0.1"
 

@@ -15,8 +15,7 @@ from bisect import bisect_left
 from collections import Counter
 from collections.abc import Iterator
 
-from prometheus_client.core import CounterMetricFamily, HistogramMetricFamily, Metric
-from prometheus_client.registry import Collector
+lazy from prometheus_client.core import CounterMetricFamily, HistogramMetricFamily, Metric
 
 LATENCY_BUCKETS_S = (0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.0, 5.0)
 CONNECTION_FAILED = "connection_failed"
@@ -62,7 +61,7 @@ class DeviceCounts:
         self.latency_sum_s += latency_s
 
 
-class DeviceMetrics(Collector):
+class DeviceMetrics:
     """All devices of one server."""
 
     def __init__(self, max_devices: int = MAX_DEVICES) -> None:

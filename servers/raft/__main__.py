@@ -1,27 +1,28 @@
 """`python -m swarmproof.servers.raft`: one node of a Raft cluster."""
 
 import socket
-import tempfile
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
+lazy import tempfile
 
 from swarmproof.protocols.envelope import SERVER_AT_CAPACITY, EnvelopeCodec, MsgType
 from swarmproof.servers.connection_group import ConnectionGroup, Limits
 from swarmproof.servers.log_lines import log
-from swarmproof.servers.metrics import serve_metrics_port
 from swarmproof.servers.raft.client_port import ClientConnection
 from swarmproof.servers.raft.disk_faults import FaultyFiles
 from swarmproof.servers.raft.file_system import RealFiles
 from swarmproof.servers.raft.log import DirectoryInUse, DiskFailed, DurableLog, LogCorrupt, WrongDirectory
 from swarmproof.servers.raft.node import NodeOptions, RaftNode
-from swarmproof.servers.raft.node_metrics import NodeMetrics
 from swarmproof.servers.raft.options import TICKS_PER_HEARTBEAT, Arguments, parse_arguments
 from swarmproof.servers.raft.peers import Membership, PeerConnection, PeerLink
 from swarmproof.servers.raft.state_machine import SnapshotUnreadable
 from swarmproof.servers.raft.types import CoreConfig, InvariantBroken
 from swarmproof.servers.serving import Acceptor, CannotServe, address_text, listen, run, serve_until_stopped
+lazy from swarmproof.servers.metrics import serve_metrics_port
 lazy from swarmproof.servers.planting import planted
 lazy from swarmproof.servers.raft.bugs.table import BUGS
+lazy from swarmproof.servers.raft.node_metrics import NodeMetrics
 
 # Every peer dials once; a few more for those that come back before their old connection is seen to be gone.
 MAX_PEER_CONNECTIONS = 64
@@ -41,10 +42,12 @@ def serve(arguments: Arguments, directory: Path) -> int:
     """Run the node until SIGTERM. Raises CannotServe."""
     client_socket = listen(arguments.host, arguments.port)
     peer_socket = listen(arguments.host, arguments.peer_port) if arguments.peer_port is not None else None
-    metrics = NodeMetrics()
-    node = open_node(arguments, directory, client_socket, metrics)
-    metrics.watch(node)
-    if arguments.metrics_port is not None:
+    if arguments.metrics_port is None:
+        node = open_node(arguments, directory, client_socket, lambda _seconds: None)
+    else:
+        metrics = NodeMetrics()
+        node = open_node(arguments, directory, client_socket, metrics.observe_sync_s)
+        metrics.watch(node)
         serve_metrics_port(arguments.host, arguments.metrics_port, metrics.registry)
 
     def connect_client(group: ConnectionGroup, sock: socket.socket, address: Any) -> ClientConnection:
@@ -84,7 +87,9 @@ def serve(arguments: Arguments, directory: Path) -> int:
             group.abort_all()
 
 
-def open_node(arguments: Arguments, directory: Path, client_socket: socket.socket, metrics: NodeMetrics) -> RaftNode:
+def open_node(
+    arguments: Arguments, directory: Path, client_socket: socket.socket, observe_sync_s: Callable[[float], None]
+) -> RaftNode:
     """The node as its disk remembers it. Raises CannotServe in words for whatever is wrong with the directory."""
     node_class = RaftNode if arguments.bug is None else _node_with(arguments.bug)
     if not arguments.fsync:
@@ -125,7 +130,7 @@ def open_node(arguments: Arguments, directory: Path, client_socket: socket.socke
         request_timeout_s=arguments.request_timeout_s,
     )
     try:
-        return node_class(options, config, opened, observe_sync_s=metrics.observe_sync_s)
+        return node_class(options, config, opened, observe_sync_s=observe_sync_s)
     except (SnapshotUnreadable, InvariantBroken) as error:
         raise CannotServe(f"the data directory {directory} cannot be used: {error}") from error
 

@@ -29,8 +29,6 @@ from websockets.http11 import Request, Response
 from websockets.protocol import Protocol, State
 from websockets.server import ServerProtocol
 
-from swarmproof.core.redaction import redact
-from swarmproof.core.redaction.urls import without_tokens
 from swarmproof.protocols.errors import AccessDenied, LocalProtocolError, RemoteProtocolError
 from swarmproof.protocols.websocket_events import (
     ABNORMAL_CLOSURE,
@@ -53,6 +51,8 @@ from swarmproof.protocols.websocket_events import (
     Pong,
     Text,
 )
+lazy from swarmproof.core.redaction import redact
+lazy from swarmproof.core.redaction.urls import without_tokens
 
 try:
     from websockets.speedups import apply_mask

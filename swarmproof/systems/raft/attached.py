@@ -6,7 +6,6 @@ from collections.abc import Collection, Sequence
 from functools import partial
 
 from swarmproof.protocols.host import parse_host
-from swarmproof.servers.raft.options import PEER_PORT_OFFSET
 from swarmproof.targets.base import Context
 from swarmproof.targets.cluster import LEADER_WITHIN_S, ClusterMember, ClusterTarget
 from swarmproof.targets.network.link_names import link_name
@@ -14,6 +13,7 @@ from swarmproof.targets.network.links import LinkPlan
 from swarmproof.targets.runtime.agent.node import AgentNode
 from swarmproof.targets.runtime.errors import TargetNotStarted
 from swarmproof.targets.runtime.sockets.ports import free_ports
+lazy from swarmproof.servers.raft.options import PEER_PORT_OFFSET
 
 
 class AttachedMember(ClusterMember):
