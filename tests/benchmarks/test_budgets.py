@@ -15,6 +15,7 @@ RUNS = {
     "descriptions": ("", r"\| [1-9]\d* \| [\d.]+ \|\n"),
     "long_history": ("--operations=20000 --lose-all", r"report \| \d"),
     "short_run": ("--rounds=1", r"try orders.py` \| \d"),
+    "main_job": (". --rounds=1", r"start and end \| \d"),
     "envelope_and_f00d": ("--short --only=pipelined", BOUND),
     "failures": ("--rounds=2", r"with an id \| \d"),
     "hops": ("--rows=churn --seconds=20", r"a second \| \d"),

@@ -595,6 +595,7 @@ ELSEWHERE = {
     "python -m benchmarks.master --workers 1000": "two minutes; shorter: tests/benchmarks/test_budgets.py",
     "python -m tests.report.hops.truth": "minutes; tests/report/hops/truth/test_logs.py has its cases",
     "python -m benchmarks.recovery --runs 20": "a quarter of an hour on a quiet machine",
+    "python -m benchmarks.main_job ../released": "needs another checkout; shorter: tests/benchmarks/test_budgets.py",
     "make demo": "half a minute: tests/end_to_end/test_demo.py::"
     "test_the_demo_kills_two_leaders_under_five_protocols_and_finds_nothing_untrue",
     "swarmproof capacity locustfile.py --host http://127.0.0.1:8080 --threshold 'p99 < 200ms'": "minutes; "
