@@ -2,35 +2,41 @@
 
 `locustfiles/_main.py` replaces that command's process with
 
-    python -P -m swarmproof.commands.main_job JOB LOCUST-ARGUMENT ...
+    python -P -m swarmproof.commands.main_job ITS-FOLDER LOCUST-ARGUMENT ...
 
+A spare Locust process imports the users and reads the arguments, while this one imports the supervisor.
 Most imports are lazy, so that they happen once Ctrl-C is handled. None of them may import Locust, whose patches would
 stop the supervisor's threads.
 """
 
-import json
 import signal
 import sys
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
 from types import FrameType
 from typing import Any, Final
 
+from swarmproof.core.quick_imports import without_collections
 from swarmproof.load.locust_adapter.runtime.logs import redact_logs
+from swarmproof.load.startup.spare_messages import MainCommand
+from swarmproof.supervisor.api.startup import import_quickly
 from swarmproof.targets.runtime.ending import Interrupted
 from swarmproof.targets.runtime.program import run_as_program
-lazy from swarmproof.commands.options import RUNS
 lazy from swarmproof.core.redaction import redact_data
 lazy from swarmproof.load.startup.launch import Launch
 lazy from swarmproof.load.startup.plan_options import key_of
 lazy from swarmproof.load.startup.run_directory import unused_directory
 lazy from swarmproof.load.startup.used_files import MAIN_SCENARIO
 lazy from swarmproof.protocols.host import BadHost, parse_host
+lazy from swarmproof.records.run_directory import RUNS
+lazy from swarmproof.report.preloading import preload_conclusion
 lazy from swarmproof.report.text.printer import Printer
 lazy from swarmproof.supervisor.api.execution import PLAN_ERRORS
+lazy from swarmproof.supervisor.launcher.spare import CommandReader
 lazy from swarmproof.supervisor.plan.built_in import MAIN_PLAN
 lazy from swarmproof.supervisor.plan.errors import PlanError
 lazy from swarmproof.supervisor.plan.fault_table import SHORTEST_WITH_KILL_S
@@ -96,9 +102,13 @@ class AdjustedPlan:
 def main() -> None:
     """Adjust the plan, and run it."""
     _stop_like_locust()
-    job, arguments = MainJob(**json.loads(sys.argv[1])), sys.argv[2:]
+    folder, *arguments = sys.argv[1:]
+    reader = CommandReader(MainCommand(folder, arguments))
     sys.argv[1:] = redact_data(arguments)  # run.json records them
-    adjusted, file = adjusted_plan(job), Path(job.plan_file)
+    file = _plan_in(Path(folder))
+    _prepare_supervisor(file, reader.is_busy)
+    job = MainJob(**reader.job(), plan_file=str(file))
+    adjusted = adjusted_plan(job)
     plan = parse_plan(adjusted.text, f"{file} with the given options", file.parent)
     launch = Launch(**job.launch, arguments=[*job.classes, *arguments])
     launch.check(web=job.web, workers=plan.load.workers)
@@ -112,6 +122,21 @@ def main() -> None:
     beside = plan.folder_from(file.parent)
     request = RunRequest(NAME, plan, adjusted.text, root, beside, job.web, launch=launch, directory=directory)
     sys.exit(supervise(request)[0])
+
+
+def _plan_in(folder: Path) -> Path:
+    """Return the plan in this folder, or else the package's. Messages name it, so a short path is better."""
+    if not (plan := folder / MAIN_PLAN.name).is_file():
+        return MAIN_PLAN
+    return plan.relative_to(Path.cwd()) if plan.is_relative_to(Path.cwd()) else plan
+
+
+def _prepare_supervisor(file: Path, is_idle: Callable[[], bool]) -> None:
+    """Import what the run will need. Reading a plan for the first time imports its systems and builds its schemas."""
+    import_quickly("swarmproof.supervisor.run")
+    with without_collections(), suppress(PlanError):  # a mistake in the command line is reported first
+        parse_plan(read_plan_text(file), str(file), file.parent)
+    preload_conclusion(is_idle)
 
 
 def _stop_like_locust() -> None:

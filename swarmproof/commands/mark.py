@@ -5,7 +5,8 @@ from typing import Annotated
 
 import typer
 
-from swarmproof.commands.options import RUNS, say
+from swarmproof.commands.options import say
+from swarmproof.records.run_directory import RUNS
 lazy from swarmproof.core.portable import system
 lazy from swarmproof.core.redaction import redact
 lazy from swarmproof.records.marks import (

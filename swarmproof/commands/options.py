@@ -7,8 +7,6 @@ import typer
 
 from swarmproof.load.options.table import OPTIONS
 
-RUNS = Path("runs")
-
 
 def load_option(name: str, minimum: int | None = None) -> Any:
     """Return typer's declaration of a row of the load's options."""

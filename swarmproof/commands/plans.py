@@ -7,7 +7,6 @@ import typer
 import typer.core
 
 from swarmproof.commands.options import (
-    RUNS,
     Budget,
     Claims,
     Details,
@@ -32,6 +31,7 @@ from swarmproof.commands.options import (
 )
 from swarmproof.commands.search import repeat_run
 from swarmproof.load.startup.bind_hosts import DEFAULT_BIND_HOST
+from swarmproof.records.run_directory import RUNS
 lazy from swarmproof.commands.run_arguments import read_arguments
 lazy from swarmproof.report.text.printer import Printer
 lazy from swarmproof.supervisor.api.execution import open_plan, request_for

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from swarmproof.commands.options import (
-    RUNS,
     Budget,
     Claims,
     Host,
@@ -25,6 +24,7 @@ from swarmproof.commands.options import (
     Workers,
 )
 from swarmproof.load.startup.bind_hosts import DEFAULT_BIND_HOST
+from swarmproof.records.run_directory import RUNS
 lazy from swarmproof.records.periods import parse_duration_s
 lazy from swarmproof.supervisor.api.execution import is_plan, open_plan
 lazy from swarmproof.supervisor.api.locust_settings import with_settings

@@ -4,7 +4,8 @@ from typing import Annotated
 
 import typer
 
-from swarmproof.commands.options import RUNS, Out, Quiet, Run
+from swarmproof.commands.options import Out, Quiet, Run
+from swarmproof.records.run_directory import RUNS
 lazy from swarmproof.commands.remote import send_down, send_fault, send_heal, show_status
 lazy from swarmproof.commands.up import up as run_up
 

@@ -21,6 +21,9 @@ from swarmproof.core.portable import system
 from swarmproof.core.redaction import redact_data, remember
 from swarmproof.core.redaction.options import plan_without_option_values, remember_secret_flags
 
+#: Where run directories are created by default.
+RUNS = Path("runs")
+
 RUN_JSON = "run.json"
 #: The key of run.json that has the checksum of its other values. Readers do not see it.
 _CHECKSUM = "crc32"

@@ -1,12 +1,11 @@
 """Loads the checks and the report's templates while a process would only wait, which saves half a second later.
 
-The supervisor does that until the load begins, and the conclusion of plain Locust during the final reads.
+The supervisor does that before the load and during the final reads, as the conclusion of plain Locust does.
 """
 
 import gc
 from collections.abc import Callable
 from importlib import import_module
-from itertools import takewhile
 from typing import Final
 
 from swarmproof.core.quick_imports import without_collections
@@ -23,12 +22,16 @@ _TEMPLATES: Final = (
     "examples.html",
 )
 
+_remaining = [*_MODULES, *_TEMPLATES]
+
 
 def preload_conclusion(is_idle: Callable[[], bool]) -> None:
-    """Import the conclusion and prepare its report, for as long as `is_idle()`."""
+    """Import the conclusion and prepare its report, for as long as `is_idle()`. A further call goes on from there."""
+    if not _remaining:
+        return
     with without_collections():
-        for name in takewhile(lambda _: is_idle(), (*_MODULES, *_TEMPLATES)):
-            if name in _MODULES:
+        while _remaining and is_idle():
+            if (name := _remaining.pop(0)) in _MODULES:
                 import_module(name)
             else:
                 import_module("swarmproof.report.templating").TEMPLATES.get_template(name)

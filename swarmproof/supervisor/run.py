@@ -7,14 +7,12 @@ from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager, suppress
 
 from swarmproof.core.details import wants_details
-from swarmproof.core.features import FEATURES
 from swarmproof.core.fleet_key import KEY_VARIABLE, fleet_key
 from swarmproof.core.redaction.logs import set_logs_private
 from swarmproof.faults.preconditions import prepare_deploys
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.contents import Contents
 from swarmproof.report.text.printer import Printer, targets_table
-from swarmproof.supervisor.dry_run import print_plan
 from swarmproof.supervisor.launcher.remote_workers import RemoteJob, RemoteWorkers
 from swarmproof.supervisor.load import choose_hosts
 from swarmproof.supervisor.load_test import LoadTest
@@ -22,9 +20,11 @@ from swarmproof.supervisor.own_clusters import prepare_own_clusters
 from swarmproof.supervisor.request import RunRequest
 from swarmproof.supervisor.resolved import ResolvedPlan
 from swarmproof.supervisor.testbed import Testbed
-from swarmproof.supervisor.web_load_test import WebLoadTest
 from swarmproof.targets.runtime.ending import Terminated, undisturbed
 from swarmproof.targets.runtime.errors import TargetError
+lazy from swarmproof.core.features import FEATURES
+lazy from swarmproof.supervisor.dry_run import print_plan
+lazy from swarmproof.supervisor.web_load_test import WebLoadTest
 
 # The web UI accepts any number of users; the targets' connection limits are set for this many.
 WEB_USERS = 10_000

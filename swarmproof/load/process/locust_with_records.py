@@ -19,7 +19,6 @@ from swarmproof.core.portable.text import write_utf8
 from swarmproof.load.locust_adapter.runtime.logs import redact_streams
 from swarmproof.load.locust_adapter.startup import import_locust_quickly, load_without_working_directory
 from swarmproof.load.options.plan_context import PLAN_CONTEXT
-from swarmproof.load.process.preparation.inspection import inspect_and_exit
 from swarmproof.load.startup import host_table
 from swarmproof.load.startup.jobs import (
     COPY_VARIABLE,
@@ -34,15 +33,15 @@ from swarmproof.load.startup.jobs import (
 )
 from swarmproof.load.startup.script_output import marking_script_output
 from swarmproof.load.startup.settings import ERROR_PREFIX, USER_SCRIPT, Settings, install
-
-#: Large modules that every load needs. Their import must not depend on the job's arguments or variables.
-_SPARE_IMPORTS = ("numpy", "asyncio", "swarmproof.load.tracking.recorder")
+from swarmproof.load.startup.spare_messages import SPARE_FLAG
+lazy from swarmproof.load.process.preparation.inspection import inspect_and_exit
+lazy from swarmproof.load.process.preparation.spare import wait_as_spare
 
 
 def main() -> None:
     """Run the job that the environment names, or else Locust with the arguments of the command line."""
-    if sys.argv[1:] == ["--swarmproof-spare"]:
-        _wait_as_spare()
+    if sys.argv[1:] == [SPARE_FLAG]:
+        wait_as_spare()
     system.accept_signals()
     if job := take_job():
         write_utf8()
@@ -54,19 +53,6 @@ def main() -> None:
     else:
         sys.argv = ["locust", *job.arguments, *sys.argv[1:]]
         run_planned(job)
-
-
-def _wait_as_spare() -> None:
-    """Import Locust, then read the arguments, variables and log from standard input (`supervisor.launcher.spare`)."""
-    with contextlib.suppress(Exception):  # the next import raises it again, into the log
-        import_locust_quickly(*_SPARE_IMPORTS)
-    if not (message := sys.stdin.buffer.read()):
-        sys.exit()
-    sys.argv[1:], variables, log = json.loads(message)
-    os.environ.update(variables)
-    with open(os.devnull, "rb") as nothing, open(log, "ab") as output:
-        for source, descriptor in ((nothing, 0), (output, 1), (output, 2)):
-            os.dup2(source.fileno(), descriptor)
 
 
 def run_planned(job: PlannedJob) -> None:

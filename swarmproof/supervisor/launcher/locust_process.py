@@ -164,8 +164,8 @@ class LocustFleet:
         self._logins = self._settings.with_name("logins")
         quotes_logs = (has_services or load.has_faults) and not are_logs_private()
         # The secrets of a built-in scenario come from its options, and are known already.
-        has_script = not all(map(is_built_in, load.locustfiles))
-        self._digests = self._settings.with_name("digests") if quotes_logs and has_script else None
+        self._has_script = not all(map(is_built_in, load.locustfiles))
+        self._digests = self._settings.with_name("digests") if quotes_logs and self._has_script else None
         launch = load.launch
         source = MAIN_JOB if launch.is_main_job else BUILT_IN if is_built_in(load.scenario) else USER_SCRIPT
         has_run_time = load.run_time_s is not None
@@ -243,8 +243,8 @@ class LocustFleet:
             env[FOLDER_VARIABLE] = str(self._digests)
         spec = self._spec(name, self._run.nodes_dir / name, job, role, **env)._replace(on_death=self._on_end)
         # The plan's variables may affect imports, and a master or worker must show its role in `ps`.
-        guard = self._guard if role or self._load.env else cast(Guard, SpareFirst(self._guard))
-        return ChildProcess(**spec._asdict(), guard=guard)
+        spare_first = cast(Guard, SpareFirst(self._guard, has_script=self._has_script))
+        return ChildProcess(**spec._asdict(), guard=self._guard if role or self._load.env else spare_first)
 
     def _in_pods(self, pods: RemoteJob, names: Sequence[str], job: LoadJob, port: int) -> Sequence[RemoteWorker]:
         env = self._remote_environment(job, pods.table.variables) | key_environment()

@@ -30,6 +30,7 @@ from swarmproof.records.run.read_protocol import (
 )
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.step_progress import ProgressWatch
+from swarmproof.report.preloading import preload_conclusion
 from swarmproof.supervisor.launcher.locust_process import LocustFleet
 from swarmproof.supervisor.reads.read_back import read_back, wait_for_clusters
 from swarmproof.supervisor.reads.read_job import overdue, read_stores, time_limit_s
@@ -240,6 +241,7 @@ class ReadPhase:
         return problem
 
     def _wait_for_step(self, step: str, stores_within_s: float) -> str:
+        preload_conclusion(lambda: step in self.poll().pending and not self._has_exited(0))
         heartbeat, watch = -1, ProgressWatch(self._run, self._say, is_exempt=self._is_cleaning_up)
         while step in (status := self.poll()).pending and not self._has_exited(POLL_S):
             if STORES in status.begun:  # a store's client may block

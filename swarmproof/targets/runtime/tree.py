@@ -7,11 +7,12 @@ import subprocess
 import time
 import weakref
 from collections.abc import Callable, Sequence
+from functools import cached_property
 
 from swarmproof.core.portable import system
 from swarmproof.targets.runtime import keeper as keeper_script
 from swarmproof.targets.runtime.keeper import BACKGROUND, Entry, all_processes, entry_of
-from swarmproof.targets.runtime.usage import UsageMeter
+lazy from swarmproof.targets.runtime.usage import UsageMeter
 
 # Stopped, traced, or gone.
 STANDING = "TtZX"
@@ -28,11 +29,15 @@ class ProcessTree:
         self.root = root
         self.pid = pid or root.pid
         self._keeper = keeper
-        self.meter = UsageMeter(keeper) if keeper is not None else None
         self._may_drain = False
         entry = entry_of(root.pid)
         self.identity = (root.pid, entry.started if entry else 0)
         self._from_keeper: tuple[int, Callable[[], object]] | None = None
+
+    @cached_property
+    def meter(self) -> UsageMeter | None:
+        """None without a keeper."""
+        return UsageMeter(self._keeper) if self._keeper is not None else None
 
     def listen_to_keeper(self, descriptor: int) -> None:
         """Take over the socket on which the keeper reports how the program ended."""

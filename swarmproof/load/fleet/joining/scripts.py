@@ -2,13 +2,14 @@
 
 import hashlib
 from contextlib import suppress
-from importlib import resources
+from importlib import import_module, resources
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from swarmproof.core.listing import name_some
 from swarmproof.load.fleet.joining.messages import ScriptDigests
 from swarmproof.load.startup.used_files import MAIN_SCENARIO, SCENARIOS_PACKAGE, is_installed, user_modules
+lazy from swarmproof.load.options.further_hosts import user_classes_in
 
 if TYPE_CHECKING:
     from locust.env import Environment
@@ -44,6 +45,12 @@ def edited_main_users(folder: Path) -> Path | None:
     file = folder / f"{MAIN_SCENARIO}.py"
     is_of_clone = file.is_file() and (folder / "_main.py").is_file()
     return file if is_of_clone and not is_copy_of_scenario(file) else None
+
+
+def main_users(folder: Path) -> tuple[Any, ...]:
+    """Return the user classes of the main job whose locustfile is in this folder, which must be on the import path."""
+    module = import_module(MAIN_SCENARIO if edited_main_users(folder) else f"{SCENARIOS_PACKAGE}.{MAIN_SCENARIO}")
+    return user_classes_in(vars(module))
 
 
 def describe_script(environment: Environment, start_folder: Path) -> ScriptDigests:

@@ -1,0 +1,82 @@
+"""The life of a spare Locust process until it has a job. `supervisor.launcher.spare` is the other side."""
+
+import contextlib
+import json
+import os
+import sys
+import traceback
+from pathlib import Path
+from typing import Final, NoReturn
+
+lazy from gevent.os import fork_gevent
+
+from swarmproof.core.quick_imports import importing_quickly
+from swarmproof.core.redaction import remember_process
+from swarmproof.load.locust_adapter.startup import import_locust_quickly
+from swarmproof.load.startup.spare_messages import ANSWER_MARK, Answer, MainCommand
+from swarmproof.load.startup.used_files import SCENARIOS_PACKAGE
+lazy from swarmproof.load.process.preparation.main_command import read_main_command
+
+#: Large modules that every load needs. Their import must not depend on the job's arguments or variables.
+_FOR_ANY_LOAD: Final = ("numpy", "asyncio", "swarmproof.load.tracking.recorder")
+#: What mixed.py imports. Locust executes that file itself, so importing it here would register its listeners twice.
+_FOR_MAIN_JOB: Final = (
+    "swarmproof.load.process.always_record",
+    *(f"{SCENARIOS_PACKAGE}.{name}" for name in ("envelope", "f00d", "raft_kv", "websocket_echo", "websocket_rpc")),
+)
+
+
+def wait_as_spare() -> None:
+    """Import Locust, answer a command of the main job, and then take over the job's arguments, variables and log."""
+    command = json.loads(sys.stdin.buffer.readline() or "null")
+    with contextlib.suppress(Exception), importing_quickly() if command else contextlib.nullcontext():
+        import_locust_quickly(*(_FOR_MAIN_JOB if command else _FOR_ANY_LOAD))  # the next import raises any error again
+    if command:
+        answer = _answer(MainCommand(*command))
+        sys.stdout.buffer.write(ANSWER_MARK + json.dumps(answer).encode() + b"\n")
+        sys.stdout.flush()
+    if not (message := sys.stdin.buffer.read()):
+        sys.exit()
+    sys.argv[1:], variables, log = json.loads(message)
+    os.environ.update(variables)
+    with open(os.devnull, "rb") as nothing, open(log, "ab") as output:
+        for source, descriptor in ((nothing, 0), (output, 1), (output, 2)):
+            os.dup2(source.fileno(), descriptor)
+    if command:
+        remember_process()  # the extension was attached before the supervisor had passed on its secrets
+
+
+def _answer(command: MainCommand) -> Answer:
+    """Read the command in a copy of this process, which keeps the effects of the script and the parser out of it."""
+    sys.stdout.flush()
+    reading, writing = os.pipe()
+    if not (child := fork_gevent()):
+        _write_job_and_exit(command, writing)
+    open(writing, "wb").close()  # gevent's os.close would wait for the event loop
+    with open(reading, "rb") as pipe:
+        job = json.loads(pipe.read() or "null")
+    return Answer(job, os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
+
+
+def _write_job_and_exit(command: MainCommand, descriptor: int) -> NoReturn:
+    """An error ends this process as it would end `locust`."""
+    code = 1
+    try:
+        os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
+        sys.argv = ["locust", *command.arguments]
+        job = json.dumps(read_main_command(Path(command.folder)))
+        with open(descriptor, "wb") as pipe:
+            pipe.write(job.encode())
+        code = 0
+    except SystemExit as end:
+        if isinstance(end.code, int | None):
+            code = end.code or 0
+        else:
+            print(end.code, file=sys.stderr)
+    except BaseException:
+        traceback.print_exc()
+    finally:
+        with contextlib.suppress(OSError, ValueError):
+            sys.stdout.flush()
+            sys.stderr.flush()
+        os._exit(code)
