@@ -105,6 +105,7 @@ def main() -> None:
     folder, *arguments = sys.argv[1:]
     reader = CommandReader(MainCommand(folder, arguments))
     sys.argv[1:] = redact_data(arguments)  # run.json records them
+    import_quickly("swarmproof.supervisor.run")
     file = _plan_in(Path(folder))
     _prepare_supervisor(file, reader.is_busy)
     job = MainJob(**reader.job(), plan_file=str(file))
@@ -132,8 +133,7 @@ def _plan_in(folder: Path) -> Path:
 
 
 def _prepare_supervisor(file: Path, is_idle: Callable[[], bool]) -> None:
-    """Import what the run will need. Reading a plan for the first time imports its systems and builds its schemas."""
-    import_quickly("swarmproof.supervisor.run")
+    """Use the wait for the job. Reading a plan for the first time imports its systems and builds its schemas."""
     with without_collections(), suppress(PlanError):  # a mistake in the command line is reported first
         parse_plan(read_plan_text(file), str(file), file.parent)
     preload_conclusion(is_idle)
