@@ -23,14 +23,17 @@ class Omitted:
     def __init__(self) -> None:
         self.requests = 0
         self.errors: dict[str, StatsError] = {}
+        #: Even if it took nothing: the Reset button also empties Locust's table of exceptions.
+        self.has_reset = False
 
     def __bool__(self) -> bool:
         return bool(self.requests or self.errors)
 
     def clear(self) -> None:
-        self.requests, self.errors = 0, {}
+        self.requests, self.errors, self.has_reset = 0, {}, False
 
     def add(self, stats: RequestStats) -> None:
+        self.has_reset = True
         self.requests += stats.total.num_requests
         _add_errors(self.errors, stats.errors)
 
@@ -39,6 +42,7 @@ class Omitted:
 
     def add_serialized(self, serialized: list[Any]) -> None:
         requests, errors = serialized
+        self.has_reset = True
         self.requests += requests
         _add_errors(self.errors, {key: StatsError.unserialize(error) for key, error in errors.items()})
 

@@ -6,7 +6,9 @@ from typing import Any
 
 import numpy as np
 import pytest
+from locust.env import Environment
 
+from swarmproof.load.locust_adapter.statistics import OMITTED, Omitted
 from swarmproof.load.process.measuring.generator_health import GeneratorHealth
 from swarmproof.load.process.measuring.progress import MAX_OPERATIONS, progress_line, recent_rate
 from swarmproof.records.measurements.latency import LatencyRecorder, LatencyStore
@@ -28,8 +30,8 @@ def line_after(seconds: float, begin_ns: int, hung_s: float, monkeypatch: pytest
     return line_of(store, begin_ns)
 
 
-def line_of(store: LatencyStore, begin_ns: int) -> dict[str, Any]:
-    runner = SimpleNamespace(state="running", user_count=3, errors={})
+def line_of(store: LatencyStore, begin_ns: int, environment: Environment | None = None) -> dict[str, Any]:
+    runner = SimpleNamespace(state="running", user_count=3, environment=environment or Environment())
     parts = progress_line(runner, store, begin_ns, health=GeneratorHealth(), offered=Offered(), lost_workers=0)
     while True:
         try:
@@ -79,3 +81,11 @@ def test_only_the_busiest_operations_are_listed_and_all_are_counted() -> None:
     line = line_of(store, S)
     assert (line["count"], line["operation_count"], len(line["operations"])) == (101, 100, MAX_OPERATIONS)
     assert line["operations"]["GET /99"]["count"] == 2
+
+
+def test_errors_include_those_that_a_reset_removed() -> None:
+    environment = Environment()
+    environment.runner = SimpleNamespace(errors={})
+    environment.stats.log_error("GET", "/", "refused")
+    OMITTED.get_or_create(environment, Omitted).add(environment.stats)
+    assert line_of(LatencyStore(start_ns=S), S, environment)["errors"] == 1

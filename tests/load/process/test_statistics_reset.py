@@ -2,9 +2,12 @@
 
 from argparse import Namespace
 from collections.abc import Iterator
+from itertools import islice, product
 from pathlib import Path
+from string import ascii_lowercase
 from types import SimpleNamespace
 from typing import Any
+from weakref import WeakSet
 
 import pytest
 from locust.env import Environment
@@ -13,7 +16,12 @@ from locust.stats import setup_distributed_stats_event_listeners
 from swarmproof.load.fleet.distributed.lost_requests import UNKNOWN_REASON, Unreported, statistics_in
 from swarmproof.load.locust_adapter.statistics import all_errors
 from swarmproof.load.process.processes.statistics_reset import StatisticsResets, WorkerResets
+from swarmproof.load.process.verdicts.locust_exit import fail_on_wrong_replies
+from swarmproof.load.script.other_clients import LoggedRequests
+from swarmproof.load.tracking.recorder import recorder
+from swarmproof.records.examples.folding import MAX_TEXTS_OF_NAME
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyLog, LatencyRecorder
+from swarmproof.records.measurements.violations import PAYLOAD, ViolationLog
 from swarmproof.records.run.observations import read_observations
 from swarmproof.records.run_directory import RunDirectory
 
@@ -109,6 +117,26 @@ def test_a_late_report_of_the_previous_test_is_not_counted() -> None:
     assert fleet.counts() == (0, 0, 0)
 
 
+@pytest.mark.parametrize(("failure", "code"), [("wrong reply", 7), ("assert", 7), ("ordinary", None)])
+def test_a_reset_does_not_pass_a_load_test_with_a_failed_check(
+    run: RunDirectory, failure: str, code: int | None
+) -> None:
+    fleet = Fleet()
+    fleet.master.parsed_options.exit_code_on_error = 7
+    run.prepare()
+    if failure != "assert":  # a task can fail without any request
+        fleet.fail(1)
+        fleet.report()
+    if failure == "wrong reply":
+        violations = ViolationLog(run.violations_dir / "a.jsonl")
+        violations.add(PAYLOAD, "GET /")
+        violations.close()
+    fleet.master.stats.reset_all()
+    recorded: Any = SimpleNamespace(evidence=SimpleNamespace(raised=[SimpleNamespace(is_check=failure == "assert")]))
+    fail_on_wrong_replies(fleet.master, run, recorded)
+    assert fleet.master.process_exit_code == code
+
+
 def written(log: LatencyLog, *outcomes: int) -> Any:
     recorder = LatencyRecorder()
     for outcome in outcomes:
@@ -143,3 +171,17 @@ def test_a_lost_workers_file_adds_only_what_it_never_reported(run: RunDirectory,
     row = fleet.master.stats.get("/a b", "GET")
     assert (row.num_requests, row.num_failures, row.median_response_time, row.avg_response_time) == (5, 1, 12, 12)
     assert [error.error for error in all_errors(fleet.master)] == [UNKNOWN_REASON]
+
+
+def test_periodic_resets_keep_a_bounded_number_of_texts(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(recorder, "gatherers", WeakSet())
+    monkeypatch.setattr(LoggedRequests, "_schedule", lambda _: None)
+    local = environment()
+    resets = StatisticsResets(local)
+    resets.listen()
+    recorder.gatherers.discard(LoggedRequests(local.stats))
+    for word in islice(product(ascii_lowercase, repeat=3), 3 * MAX_TEXTS_OF_NAME):
+        local.stats.log_error("GET", "/", "".join(word))
+        local.stats.reset_all()
+    assert len(resets.omitted.errors) <= MAX_TEXTS_OF_NAME + 1
+    assert sum(error.occurrences for error in resets.omitted.errors.values()) == 3 * MAX_TEXTS_OF_NAME

@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from locust.runners import MasterRunner, Runner
 
+from swarmproof.load.locust_adapter.statistics import all_errors
 from swarmproof.load.process.measuring.generator_health import GeneratorHealth
 from swarmproof.records.measurements.evidence import DROPPED_ARRIVALS, USERS_PAST_ON_START, USERS_STARTED
 from swarmproof.records.measurements.latency import LatencyStore
@@ -67,7 +68,7 @@ def progress_line(
         "fail_ratio": summary.failed / max(1, summary.count),
         "hub_lag_p99_s": health.lag_p99_s(),
         "generator_cpu_share": health.cpu_share(),
-        "errors": sum(error.occurrences for error in runner.errors.values()),
+        "errors": sum(error.occurrences for error in all_errors(runner.environment)),
         "p50_us": summary.p50_us,
         "p99_us": summary.p99_us,
         "operations": operations,

@@ -6,6 +6,7 @@ from locust import log
 from locust.env import Environment
 
 from swarmproof.load.locust_adapter.environment.parts import options_of, runner_of
+from swarmproof.load.locust_adapter.statistics import OMITTED
 from swarmproof.load.process.verdicts.claims import has_claims
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.violations import INFORMATIONAL, read_violations
@@ -35,10 +36,11 @@ def locust_exit(environment: Environment) -> LocustExit:
 def fail_on_wrong_replies(environment: Environment, run: RunDirectory, recorded: LatencyStore) -> None:
     """For a load test: exit with `--exit-code-on-error` after a wrong reply or a failed `assert`.
 
-    Locust does that itself, unless the locustfile has set the exit code to 0 or `--reset-stats` dropped the failure.
+    Locust does that itself, unless the locustfile has set the exit code to 0 or a reset has dropped the failure.
     """
-    chosen = environment.process_exit_code
-    if chosen == 0 or (chosen is None and environment.reset_stats):
+    chosen, omitted = environment.process_exit_code, OMITTED.get(environment)
+    has_reset = environment.reset_stats or (omitted is not None and omitted.has_reset)
+    if chosen == 0 or (chosen is None and has_reset):
         is_wrong = any(count for (kind, _), count in read_violations(run)[0].items() if kind not in INFORMATIONAL)
         if is_wrong or any(place.is_check for place in recorded.evidence.raised):
             environment.process_exit_code = options_of(environment).exit_code_on_error
