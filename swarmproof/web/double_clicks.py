@@ -1,11 +1,13 @@
 """Makes one click of a double click whose requests both arrive: the second gets the reply of the first.
 
 page.clicks.js usually drops the second click, but not a key that is pressed twice, or a click in a custom UI.
+A script's requests are all carried out, and so is the repeat of a request that was refused.
 """
 
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from http import HTTPStatus
 from typing import Final
 
 from flask import Response, g, request
@@ -37,7 +39,7 @@ _STILL_HOLDS: Final[dict[str | None, Callable[[LiveRun], bool]]] = {
 
 @dataclass
 class _Click:
-    """One request. It has no `reply` while it is being handled, or if that was broken off."""
+    """One request. It has no `reply` while it is being handled, or if it did not succeed."""
 
     contents: object
     is_over: Event = field(default_factory=Event)
@@ -47,7 +49,7 @@ class _Click:
 
 
 class DoubleClicks:
-    """Hooks that compare each request of a button with the previous one. Any other request between them parts them."""
+    """Hooks that compare each request of a button with the previous POST to any of the buttons' endpoints."""
 
     def __init__(self, live: LiveRun) -> None:
         self._live = live
@@ -62,6 +64,9 @@ class DoubleClicks:
     def _before(self) -> Response | None:
         if request.method != "POST":
             return None
+        if "Origin" not in request.headers:  # a browser sends it with every POST
+            self._last = None
+            return None
         first, contents = self._last, _contents()
         if first is not None and first.contents == contents:
             is_waiting = not first.is_over.is_set()
@@ -75,7 +80,7 @@ class DoubleClicks:
 
     @staticmethod
     def _keep_reply(response: Response) -> Response:
-        if click := g.get("swarmproof_click"):
+        if (click := g.get("swarmproof_click")) and _is_success(response):
             click.reply = response.get_data(), response.status_code, response.content_type
             click.replied_at = time.monotonic()
         return response
@@ -84,6 +89,12 @@ class DoubleClicks:
     def _end(_: BaseException | None) -> None:
         if click := g.pop("swarmproof_click", None):
             click.is_over.set()
+
+
+def _is_success(response: Response) -> bool:
+    """Locust's endpoints refuse with status 200 and `"success": false`."""
+    reply = response.get_json(silent=True)
+    return response.status_code == HTTPStatus.OK and not (isinstance(reply, dict) and reply.get("success") is False)
 
 
 def _contents() -> object:

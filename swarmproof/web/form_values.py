@@ -7,7 +7,7 @@ from the parsed options, because scripts and load shapes rewrite those.
 import contextlib
 from typing import TYPE_CHECKING, Any, Final
 
-from flask import Response, jsonify, request
+from flask import Response, g, jsonify, request
 from werkzeug.datastructures import ImmutableMultiDict
 
 from swarmproof.core.redaction import HIDDEN, redact_data, redact_known
@@ -72,6 +72,7 @@ class StartForm:
                 self._initial = {**options, "host": self._environment.host}
             fields = {name: self._real.get((name, ",".join(sent)), sent) for name, sent in request.form.lists()}
             request.form = ImmutableMultiDict(fields)
+            g.is_form_restored = True
         elif request.endpoint == "locust.update_user" and isinstance(user := request.get_json(silent=True), dict):
             real = self._real.get((f"{user.get('user_class_name')}.host", str(user.get("host"))))
             if real:
@@ -79,7 +80,7 @@ class StartForm:
 
     def _note_reply(self, response: Response) -> Response:
         if request.endpoint == "locust.swarm" and isinstance(reply := response.get_json(silent=True), dict):
-            if reply.get("success"):
+            if reply.get("success") and g.get("is_form_restored"):  # the repeat of a double click still has `***`
                 self.posted.update(request.form.lists())
             self._hide("host", reply.get("host"))  # the page puts it into the next form
             response.set_data(jsonify(redact_data(reply)).get_data())

@@ -237,9 +237,10 @@ class RealRun(ExitStack):
         reply = self.request(button, urllib.parse.urlencode(form).encode())
         assert reply["success"], reply
 
-    def request(self, route: str, body: bytes | None = None) -> Any:
+    def request(self, route: str, body: bytes | None = None, *, as_page: bool = False) -> Any:
         """Return the web UI's JSON reply to a GET, or with a body to a POST."""
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        opener.addheaders += [("Origin", self.web_url)] if as_page else []
         with opener.open(f"{self.web_url}/{route}", body, self._cap_s) as response:
             return json.load(response)
 

@@ -11,6 +11,7 @@ from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import REPORT_HTML, RunDirectory
 from swarmproof.web import double_clicks
 from swarmproof.web.double_clicks import DoubleClicks
+from swarmproof.web.form_values import StartForm
 from swarmproof.web.live_run import LiveRun
 from swarmproof.web.panels import faults_panel
 from swarmproof.web.report_page import report_link, report_response
@@ -23,6 +24,7 @@ class Buttons:
 
     def __init__(self):
         self.calls, self.takes_s, self.fails = 0, 0.0, False
+        self.refusal = None
         self.live = SimpleNamespace(is_starting=False, is_loading=False)
         self.app = Flask(__name__)
         for endpoint in ("locust.swarm", "locust.stop", "swarmproof.act"):
@@ -35,11 +37,14 @@ class Buttons:
         gevent.sleep(self.takes_s)
         if self.fails and number == 1:
             raise KeyError("a bug")
+        if self.refusal and number == 1:
+            return self.refusal
         self.live.is_loading = path != "/stop"
-        return {"call": number}
+        return {"call": number, "success": True}
 
-    def press(self, path, **request):
-        return (self.app.test_client(use_cookies=False).post(path, **request).json or {}).get("call")
+    def press(self, path, *, is_page=True, headers=(), **request):
+        headers = dict(headers) | ({"Origin": "http://localhost"} if is_page else {})
+        return (self.app.test_client(use_cookies=False).post(path, headers=headers, **request).json or {}).get("call")
 
 
 @pytest.fixture
@@ -57,11 +62,34 @@ def test_the_second_request_gets_the_reply_of_the_first(buttons, monkeypatch, pa
     assert buttons.press(path, **sent) == 2
 
 
-@pytest.mark.parametrize(("fails", "replies"), [(False, [1, 1]), (True, [None, None])])
-def test_it_waits_for_a_first_that_is_still_being_handled(buttons, fails, replies):
+@pytest.mark.parametrize(("fails", "replies", "calls"), [(False, [1, 1], 1), (True, [None, 2], 2)])
+def test_it_waits_for_a_first_that_is_still_being_handled(buttons, fails, replies, calls):
     buttons.takes_s, buttons.fails = 0.02, fails
     presses = [gevent.spawn(buttons.press, "/swarm") for _ in range(2)]
-    assert ([press.get(timeout=30) for press in presses], buttons.calls) == (replies, 1)
+    assert ([press.get(timeout=30) for press in presses], buttons.calls) == (replies, calls)
+
+
+def test_a_scripts_repeats_are_all_carried_out(buttons):
+    assert [buttons.press("/act", is_page=is_page) for is_page in (True, False, False, True)] == [1, 2, 3, 4]
+
+
+@pytest.mark.parametrize("refusal", [({"error": "not yet"}, 409), {"success": False}])
+def test_a_refused_request_can_be_repeated(buttons, refusal):
+    buttons.refusal = refusal
+    assert [buttons.press("/act") for _ in range(3)] == [None, 2, 2]
+
+
+def test_a_double_start_keeps_the_secret_of_the_form(buttons):
+    shown = {"host": "http://ann:opensesame@shop", "extra_options": {}, "users": None}
+    environment = SimpleNamespace(parsed_options=None, host=shown["host"])
+    web_ui = SimpleNamespace(
+        app=buttons.app, environment=environment, template_args=shown, update_template_args=lambda: None
+    )
+    form = StartForm(web_ui)
+    web_ui.update_template_args()
+    assert "opensesame" not in shown["host"]
+    assert [buttons.press("/swarm", data={"host": shown["host"]}) for _ in range(2)] == [1, 1]
+    assert (form.posted, form.changed()) == ({"host": [environment.host]}, {})
 
 
 def test_requests_that_differ_or_are_apart_are_all_carried_out(buttons):

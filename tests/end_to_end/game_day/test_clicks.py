@@ -106,7 +106,7 @@ def test_two_starts_and_two_stops_that_all_arrive_are_one_test(tmp_path):
         assert accepts(LOOPBACK, urlsplit(run.web_url).port)
 
         def twice(route, body):
-            return list(pool.map(run.request, [route] * 2, [body] * 2))
+            return list(pool.map(lambda _: run.request(route, body, as_page=True), range(2)))
 
         # Taken for an edit, the second would get a reply without the run time.
         assert [reply.get("run_time") for reply in twice("swarm", b"user_count=4&spawn_rate=4&run_time=1h")] == [
