@@ -4,6 +4,8 @@ import time
 from typing import Any, Final
 
 from swarmproof.client.base import first_difference
+from swarmproof.core.redaction.data import redact_data
+from swarmproof.core.redaction.names import is_secret_column
 from swarmproof.protocols.calls.messages import as_bytes
 from swarmproof.protocols.json_text import dump_json
 from swarmproof.protocols.rpc import BAD_PARAMETERS, INTERNAL_ERROR, RpcReply
@@ -66,6 +68,9 @@ def _distant_difference(params: Any, result: Any) -> str:
         if name not in result:
             return f": it lacks {name}"
         if result[name] != value:
+            members = [{name: value}, {name: result[name]}]
+            if is_secret_column(str(name)) or redact_data(members) != members:
+                return f": {name} differs"
             return f": {name} differs, {first_difference(_bytes_of(value), _bytes_of(result[name]))}"
     return ": it has more members"
 
