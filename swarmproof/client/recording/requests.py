@@ -532,11 +532,12 @@ class Recording:
     def awaits_retry(self, name: str, failure: BaseException | None, pause_s: float) -> None:
         """Report that the client pauses before it repeats a request, so that this is not taken for a hang."""
         evidence, now_ns = recorder.evidence, monotonic_ns()
+        until_ns = now_ns + int(min(pause_s, _MAX_PAUSE_S) * NS_PER_S)
         if isinstance(failure, ReplyTimeout | ConnectTimeout):
             counts = evidence.retried_timeouts
         else:
             counts = evidence.retried_connects if isinstance(failure, ConnectFailed) else evidence.retried_failures
-        until_ns = now_ns + int(min(pause_s, _MAX_PAUSE_S) * NS_PER_S)
+            evidence.retry_pauses[self.operation(name)][until_ns // NS_PER_S] += 1
         counts[self.operation(name)].update(range(now_ns // NS_PER_S, until_ns // NS_PER_S + 1))
 
     def goes_one_way(self, name: str, return_ns: int = 0) -> None:

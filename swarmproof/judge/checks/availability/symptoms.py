@@ -50,10 +50,10 @@ def ended_in_retries(case: Case, subject: str) -> bool:
     """Whether most of its last requests include their client's pause after an attempt that failed at once."""
     requests = case.outages.requests
     latency, names = requests.latency, requests.pools().get(subject) or names_of(case, [subject])
-    first = max((at_s for name in names for at_s in latency.seconds(name)), default=0) + 1 - BASELINE_S
-    retried = (latency.evidence.retried_connects, latency.evidence.retried_failures)
-    seconds = (row for counts in retried for name in names for row in counts.get(name, {}).items())
-    pauses = sum(count for at_s, count in seconds if at_s >= first)
+    last = max((at_s for name in names for at_s in latency.seconds(name)), default=0)
+    first = last + 1 - BASELINE_S
+    seconds = (row for name in names for row in latency.evidence.retry_pauses.get(name, {}).items())
+    pauses = sum(count for at_s, count in seconds if first <= at_s <= last)
     return 2 * pauses > sum(sum(latency.outcomes(name, first)) for name in names)
 
 

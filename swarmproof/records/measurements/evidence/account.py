@@ -48,6 +48,7 @@ _BY_OPERATION_AND_SECOND: Final = (
     "retried_connects",
     "retried_failures",
     "retried_timeouts",
+    "retry_pauses",
 )
 #: A word in a key of `Evidence.acknowledged_by`: a redirect led to those servers.
 REDIRECTED: Final = "redirected"
@@ -112,6 +113,8 @@ class Evidence:
         self.retried_connects: defaultdict[str, Counter[int]] = defaultdict(Counter)
         self.retried_failures: defaultdict[str, Counter[int]] = defaultdict(Counter)
         self.retried_timeouts: defaultdict[str, Counter[int]] = defaultdict(Counter)
+        #: The pauses of the first two kinds, each counted once, in the second in which it ends.
+        self.retry_pauses: defaultdict[str, Counter[int]] = defaultdict(Counter)
         #: Operation -> how many of its failures had a 2xx status, as after `response.failure()`.
         self.rejected_replies: Counter[str] = Counter()
         #: Operation -> how many of its successes were redirects to an unrelated page; and the first such paths.

@@ -132,7 +132,9 @@ def test_only_a_wait_for_the_server_is_a_hang(takes_s, retried, symptom):
 @pytest.mark.parametrize(("retries_per_s", "is_slower"), [(0, True), (1, True), (5, False)])
 def test_the_pause_before_a_retry_is_no_slower_server(retries_per_s, is_slower):
     case = recorded(Sent(CALL, end_s=15), Sent(CALL, 15, takes_s=0.3), faults=[])
-    case.latency.evidence.retried_failures[CALL].update(dict.fromkeys(range(START_S + 15, START_S + 30), retries_per_s))
+    pauses = case.latency.evidence.retry_pauses[CALL]
+    pauses.update(dict.fromkeys(range(START_S + 15, START_S + 30), retries_per_s))
+    pauses[case.latency.seconds(CALL)[-1] + 1] += 1000  # the run was over before these ended
     assert bool(raised_medians(case)) == is_slower
 
 
