@@ -15,7 +15,7 @@ from time import monotonic_ns
 from typing import TYPE_CHECKING, Any, Protocol
 
 from swarmproof.core.units import NS_PER_S
-from swarmproof.load.locust_adapter.users import never_thinks, pacing_s
+from swarmproof.load.locust_adapter.users import never_thinks, paced_wait, pacing_s
 from swarmproof.load.scheduling.timing.arrival_queue import ARRIVAL_QUEUE
 from swarmproof.load.tracking.own_lateness import LateWaking, own_lateness
 from swarmproof.load.tracking.recorder import recorder
@@ -48,9 +48,9 @@ class ClosedTurns:
 
     def __init__(self, engine: Engine, user: User) -> None:
         self.instant = never_thinks(type(user))
-        self._engine = engine
+        self._engine, self._user = engine, user
         self._think_s: Callable[[], float] = user.wait_time
-        self._waking = LateWaking(type(user).__name__, pacing_s(user))
+        self._waking = LateWaking(type(user).__name__, pacing_s(user), paced_wait(user))
 
     def first(self, connection: EngineConnection, slots: int, now_ns: int) -> list[int]:
         return [now_ns] * slots
@@ -61,8 +61,8 @@ class ClosedTurns:
         at_once = []
         for _ in range(slots):
             think_s = self._think_s()
-            if own_lateness.is_saturated and self._waking.period_ns:
-                self._waking.begin_think_time(think_s)
+            if own_lateness.is_saturated:
+                self._waking.begin_think_time(paced_wait(self._user))
             if think_s > 0:
                 due_ns = now_ns + int(think_s * NS_PER_S)
                 recorder.think_ns += due_ns - now_ns

@@ -15,7 +15,7 @@ from swarmproof.load.locust_adapter import patches
 from swarmproof.load.locust_adapter.listeners import ENDINGS
 from swarmproof.load.locust_adapter.task_lists import LAMBDA, is_task_set, task_name
 from swarmproof.load.locust_adapter.task_starts import can_pass_on, lateness_ns
-from swarmproof.load.locust_adapter.users import note_stopped_users, pacing_s
+from swarmproof.load.locust_adapter.users import note_stopped_users, paced_wait, pacing_s
 from swarmproof.load.locust_adapter.visits.whole_runs import begin_step, end_step, is_cut_off, run_task_set
 from swarmproof.load.tracking.exception_state import exception_state
 from swarmproof.load.tracking.greenlet_state import GreenletState, greenlet_state
@@ -114,7 +114,7 @@ def _begin_ns(state: GreenletState) -> int:
 @bookkeeping
 def _begin_lane(state: GreenletState, life: UserLife, user: User) -> TaskLane:
     life.lanes += 1
-    state.lane, state.runs_tasks = TaskLane(waking=LateWaking(life.class_name, pacing_s(user))), True
+    state.lane, state.runs_tasks = TaskLane(waking=LateWaking(life.class_name, pacing_s(user), paced_wait(user))), True
     return state.lane
 
 

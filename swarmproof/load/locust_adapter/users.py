@@ -24,7 +24,7 @@ from swarmproof.load.locust_adapter import patches
 from swarmproof.load.locust_adapter.frames import calls_tasks
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.tracking.greenlet_state import greenlet_state
-from swarmproof.load.tracking.own_lateness import own_lateness
+from swarmproof.load.tracking.own_lateness import PacedWait, own_lateness
 from swarmproof.load.tracking.user_life import count_think_time, note_late_waking, note_pacing
 
 #: `User.stop` kills a waiting user at once. A running one becomes stopping, and may finish its task.
@@ -207,6 +207,22 @@ def pacing_s(user: User) -> float:
     return _argument_of("constant_pacing", attribute_of(user, "wait_time")) or 0.0
 
 
+def _note_pacing(task_set: Any) -> bool:
+    """A `wait_time` of a task set leaves its traces there, and not on the user."""
+    own, paced = paced_wait(task_set), paced_wait(task_set.user)
+    previous = getattr(task_set, "swarmproof_paced_wait", None)
+    if own.seconds > 0 or previous not in (None, own):  # otherwise it may only show when the task set was created
+        paced = max(own, paced)
+    is_paced = note_pacing(paced)
+    task_set.swarmproof_paced_wait, task_set.swarmproof_may_be_paced = own, is_paced or previous is None
+    return is_paced
+
+
+def paced_wait(owner: User | TaskSet) -> PacedWait:
+    """Return what `constant_pacing` or `constant_throughput` has last noted on the object that it was called with."""
+    return PacedWait(getattr(owner, "_cp_last_run", 0.0), getattr(owner, "_cp_last_wait_time", 0.0))
+
+
 def _argument_of(factory: str, wait_time: Any) -> float | None:
     """Return the number from which this function of Locust has made `wait_time`. It is in the closure."""
     if str(attribute_of(wait_time, "__qualname__")).startswith(f"{factory}.<locals>"):
@@ -226,19 +242,19 @@ def _paced(locust_sleep: Sleep, pace_class: type[Any]) -> Sleep:
     def _sleep(self: Any, seconds: float) -> None:
         if seconds > 0:
             count_think_time(seconds)
-        user = self.user
+        # Tasks without any think time are spared the call, once that is known.
+        may_be_paced = seconds > 0 or (own_lateness.is_saturated and getattr(self, "swarmproof_may_be_paced", True))
+        user, has_pacing = self.user, may_be_paced and _note_pacing(self)
         try:
             pace: Any = getattr(user, "pace", None)
         except Exception:  # as `attribute_of`, without a call for each task
             pace = None
         if not isinstance(pace, pace_class):  # a user class of somebody else's may have a `pace` of its own
-            has_pacing, began_ns = own_lateness.is_saturated and note_pacing(seconds), monotonic_ns()
+            began_ns = monotonic_ns()
             locust_sleep(self, seconds)
             if own_lateness.is_saturated and (seconds > 0 or has_pacing):
                 note_late_waking(getcurrent(), monotonic_ns() - began_ns - int(seconds * NS_PER_S))
             return
-        if not pace.follows_replies and own_lateness.is_saturated:
-            note_pacing(seconds)
         if type(pace) is not pace_class and pace.wait_for_turn(has_steps_left(self) or _is_called_by_task()):
             pass
         elif seconds > 0 or not pace.has_yielded:

@@ -23,6 +23,8 @@ class RunSettings:
     #: The master's `this_process()` and `this_network()`.
     master_process: str = ""
     master_network: str = ""
+    #: Locust's ids of the workers that were connected when the test began. Each is a host name, "_" and a UUID.
+    worker_ids: Sequence[str] = ()
     #: The value of `--users`, which Locust does not pass on.
     users: int | None = None
     #: These count a recorded test's rounds of spawn jobs, and those among them that were steps of a ramp.
@@ -71,6 +73,10 @@ class RunSettings:
     def as_options(self) -> dict[str, Any]:
         """Return the entry of the parsed options."""
         return {_OPTION: dict(vars(self))}
+
+    def workers_on(self, host: str) -> int:
+        """Return how many processes generate the load on a host that has at least one."""
+        return max(sum(one.rpartition("_")[0] == host for one in self.worker_ids), 1)
 
     def store(self, options: object) -> None:
         """Replace the settings in Locust's parsed options. Workers get them with the next spawn message."""

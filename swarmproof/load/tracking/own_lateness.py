@@ -8,7 +8,7 @@ A user that wakes late from a think time delays no request, but it runs fewer ta
 
 from bisect import bisect_right
 from time import monotonic_ns
-from typing import Final
+from typing import Final, NamedTuple
 
 from swarmproof.core.units import NS_PER_S, NS_PER_US
 from swarmproof.load.tracking.internal_errors import bookkeeping
@@ -77,16 +77,25 @@ class OwnLateness:
 own_lateness: Final = OwnLateness()
 
 
+class PacedWait(NamedTuple):
+    """The last think time that Locust's pacing has computed for a user, and when it did so."""
+
+    at_s: float = 0.0
+    seconds: float = 0.0
+
+
 class LateWaking:
     """Records the time that a user, or one of its lanes, loses by waking late.
 
     With pacing, the next think time is shorter instead. Time is then lost only as far as a task overruns its period.
+    `pacing_s` is only what to assume at first: each think time shows whether pacing has computed it.
     """
 
-    __slots__ = ("_class_name", "_cycle_ns", "_lanes", "_owed_ns", "period_ns")
+    __slots__ = ("_class_name", "_cycle_ns", "_is_paced", "_lanes", "_owed_ns", "_paced", "_period_ns")
 
-    def __init__(self, class_name: str, pacing_s: float = 0.0) -> None:
-        self._class_name, self.period_ns = class_name, pacing_s * NS_PER_S
+    def __init__(self, class_name: str, pacing_s: float = 0.0, paced: PacedWait | None = None) -> None:
+        self._class_name, self._period_ns = class_name, pacing_s * NS_PER_S
+        self._is_paced, self._paced = pacing_s > 0, paced or PacedWait()
         self._cycle_ns = 0.0  # when the current task should have begun
         self._owed_ns, self._lanes = 0, 1
 
@@ -94,17 +103,27 @@ class LateWaking:
     def add(self, late_ns: int, lanes: int = 1) -> None:
         """Note a late waking. `lanes` is the number of the user's lanes, each of which has a share of its time."""
         self._lanes = lanes
-        if self.period_ns:
+        if self._is_paced:
             self._owed_ns += late_ns
         else:
             self._record(late_ns)
 
     @bookkeeping
-    def begin_think_time(self, seconds: float) -> None:
-        now_ns = monotonic_ns()
-        if seconds <= 0:
-            self._record(min(self._owed_ns, now_ns - self._cycle_ns - self.period_ns))
-        self._owed_ns, self._cycle_ns = 0, now_ns + float(seconds) * NS_PER_S
+    def begin_think_time(self, paced: PacedWait) -> bool:
+        """Note a think time, and return whether it comes from pacing, which is so if `paced` is new."""
+        self._is_paced = paced.at_s > self._paced.at_s
+        if self._is_paced:
+            now_ns = monotonic_ns()
+            if paced.seconds > 0:  # it ends one period after the previous one, or later if one was not noted
+                period_ns = (sum(paced) - sum(self._paced)) * NS_PER_S
+                self._period_ns = min(period_ns, self._period_ns or period_ns)
+            else:
+                self._record(min(self._owed_ns, now_ns - self._cycle_ns - self._period_ns))
+            self._paced, self._cycle_ns = paced, now_ns + paced.seconds * NS_PER_S
+        else:
+            self._record(self._owed_ns)
+        self._owed_ns = 0
+        return self._is_paced
 
     def _record(self, lost_ns: float) -> None:
         if lost_ns > 0:

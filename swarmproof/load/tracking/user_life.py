@@ -13,7 +13,7 @@ from swarmproof.core.script_objects import attribute_of
 from swarmproof.core.units import NS_PER_S, NS_PER_US
 from swarmproof.load.tracking.greenlet_state import greenlet_state
 from swarmproof.load.tracking.internal_errors import bookkeeping, internal_errors
-from swarmproof.load.tracking.own_lateness import LateWaking
+from swarmproof.load.tracking.own_lateness import LateWaking, PacedWait
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.load.tracking.task_runs import TaskKey, TaskRuns, WholeRun
 from swarmproof.load.tracking.user_service import UserService
@@ -288,13 +288,10 @@ def note_late_waking(greenlet: Any, late_ns: int) -> None:
 
 
 @bookkeeping
-def note_pacing(seconds: float) -> bool:
-    """Return whether the current user has pacing, and if so note the think time that it begins."""
+def note_pacing(paced: PacedWait) -> bool:
+    """Note that the current user begins a think time, and return whether that comes from pacing."""
     lane = greenlet_state(getcurrent()).lane
-    if lane is None or lane.waking is None or not lane.waking.period_ns:
-        return False
-    lane.waking.begin_think_time(seconds)
-    return True
+    return lane is not None and lane.waking is not None and lane.waking.begin_think_time(paced)
 
 
 def note_row(feed: str, *, is_given: bool, is_returning: bool = False) -> None:

@@ -7,14 +7,15 @@ import pytest
 from locust import TaskSet, User, constant, constant_pacing
 from locust.env import Environment
 
-from swarmproof.load.locust_adapter.users import pacing_s
+from swarmproof.load.locust_adapter.users import paced_wait, pacing_s
+from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.load.process.measuring import saturation
 from swarmproof.load.scheduling.timing.pace import Pace
 from swarmproof.load.tracking import own_lateness as module
 from swarmproof.load.tracking.greenlet_state import greenlet_state
-from swarmproof.load.tracking.own_lateness import LateWaking, own_lateness
+from swarmproof.load.tracking.own_lateness import LateWaking, PacedWait, own_lateness
 from swarmproof.load.tracking.recorder import recorder
-from swarmproof.load.tracking.user_life import TaskLane, UserLife
+from swarmproof.load.tracking.user_life import TaskLane, UserLife, note_late_waking
 from swarmproof.load.tracking.user_service import UserService
 from swarmproof.records.measurements.evidence import Evidence
 
@@ -35,15 +36,16 @@ def overslept_ms():
     [(10, 50, 1, 0), (10, 150, 1, 60), (10, 150, 4, 15), (500, 0, 1, 0), (500, 20, 1, 20)],
     ids=["made up for", "overrun", "one of four lanes", "frozen server", "slow server and late"],
 )
-def test_with_pacing_only_the_overrun_that_late_waking_causes_is_lost(monkeypatch, task_ms, late_ms, lanes, lost_ms):
-    now_ms, waking, think_ms = 1000, LateWaking("Caller", 0.1), 90
+@pytest.mark.parametrize("pacing_s", [0.1, 0], ids=["declared", "observed"])
+def test_with_pacing_only_the_overrun_is_lost(monkeypatch, *, task_ms, late_ms, lanes, lost_ms, pacing_s):
+    now_ms, waking, think_ms = 1000, LateWaking("Caller", pacing_s, PacedWait(0.99)), 90
     monkeypatch.setattr(module, "monotonic_ns", lambda: now_ms * MS)
     for _ in range(11):
-        waking.begin_think_time(think_ms / 1000)
+        waking.begin_think_time(PacedWait(now_ms / 1000, think_ms / 1000))
         waking.add(late_ms * MS, lanes)
         now_ms += think_ms + late_ms + task_ms
         think_ms = max(100 - late_ms - task_ms, 0)
-    assert overslept_ms() == 10 * lost_ms
+    assert overslept_ms() == pytest.approx(10 * lost_ms, abs=0.1)
 
 
 def run_as_user(work, wait_time, pace):
@@ -52,7 +54,7 @@ def run_as_user(work, wait_time, pace):
     def run():
         state = greenlet_state(gevent.getcurrent())
         state.life = UserLife("Caller", {}, UserService.unrecorded(), lanes=1)
-        state.lane, state.runs_tasks = TaskLane(waking=LateWaking("Caller", pacing_s(user))), True
+        state.lane, state.runs_tasks = TaskLane(waking=LateWaking("Caller", pacing_s(user), paced_wait(user))), True
         if pace:
             pace.returned(time.monotonic_ns())
         work(TaskSet(user))
@@ -110,15 +112,68 @@ def test_late_waking_is_recorded_only_while_saturated(monkeypatch, *, work, wait
     assert overslept_ms() > 15 if is_lost and is_saturated else overslept_ms() == 0
 
 
+def wrapped(wait_time):
+    return lambda user: wait_time(user)  # noqa: PLW0108
+
+
 @pytest.mark.parametrize(
-    ("workers", "used", "queued", "is_saturated"),
-    [(1, 0.95, 0, True), (1, 0.5, 0.5, False), (3, 0.6, 0.4, True), (3, 0.6, 0.1, False), (3, 0.2, 0.8, False)],
-    ids=["whole core", "busy machine", "shared cores", "workers with idle time", "workers on a busy machine"],
+    ("of_class", "of_user", "of_tasks", "is_lost"),
+    [
+        pytest.param(constant_pacing(10), None, constant(0.005), True, id="task set without the user's pacing"),
+        pytest.param(constant(0), constant_pacing(0.005), None, True, id="overrun pacing of the instance"),
+        pytest.param(constant(0), constant_pacing(10), None, False, id="pacing of the instance"),
+        pytest.param(wrapped(constant_pacing(10)), None, None, False, id="wrapped pacing"),
+        pytest.param(constant(1), None, constant_pacing(10), False, id="pacing of the task set"),
+    ],
 )
-def test_saturation_is_that_of_the_last_second(monkeypatch, workers, used, queued, is_saturated):
+def test_the_wait_that_ran_decides_whether_lateness_is_made_up_for(monkeypatch, of_class, of_user, of_tasks, is_lost):
+    monkeypatch.setattr(own_lateness, "is_saturated", True)
+    monkeypatch.setattr(Pace, "think", lambda *_: None)
+
+    def work(tasks):
+        if of_user:
+            tasks.user.wait_time = lambda: of_user(tasks.user)
+        if of_tasks:
+            tasks.wait_time = lambda: of_tasks(tasks)
+        tasks.wait()
+        time.sleep(0.04)
+        note_late_waking(gevent.getcurrent(), 30 * MS)
+        tasks.wait()
+
+    run_as_user(work, of_class, Pace(follows_replies=bool(of_user)))
+    assert overslept_ms() > 15 if is_lost else overslept_ms() == 0
+
+
+def test_only_the_workers_of_one_host_share_its_cores():
+    settings = RunSettings(worker_ids=["load_a_01", "load_a_02", "load_03"])
+    assert [settings.workers_on(host) for host in ("load_a", "load", "late")] == [2, 1, 1]
+
+
+def test_a_burst_at_the_start_is_no_saturation(monkeypatch):
+    monkeypatch.setattr(saturation, "quota_of", lambda _: None)
+    watch = saturation.Saturation(1, 1000, 0)
+    assert [watch.update(1000 + busy_s, busy_s) for busy_s in (0.05, 0.5, 1)] == [False, False, True]
+
+
+@pytest.mark.parametrize(
+    ("workers", "used", "queued", "quota", "is_saturated"),
+    [
+        pytest.param(1, 0.95, 0, None, True, id="whole core"),
+        pytest.param(1, 0.5, 0.5, None, False, id="busy machine"),
+        pytest.param(3, 0.6, 0.4, None, True, id="shared cores"),
+        pytest.param(3, 0.6, 0.1, None, False, id="workers with idle time"),
+        pytest.param(3, 0.2, 0.8, None, False, id="workers on a busy machine"),
+        pytest.param(1, 0.49, 0, 0.5, True, id="whole quota"),
+        pytest.param(1, 0.3, 0, 0.5, False, id="part of the quota"),
+        pytest.param(4, 0.49, 0, 2, True, id="shared quota"),
+        pytest.param(1, 0.95, 0, 4, True, id="whole core of a large quota"),
+    ],
+)
+def test_saturation_is_that_of_the_last_second(monkeypatch, *, workers, used, queued, quota, is_saturated):
     """The process is idle for five seconds, and then has these shares of the time."""
     working_s = 0
     monkeypatch.setattr(saturation, "queued_s", lambda: queued * working_s)
+    monkeypatch.setattr(saturation, "quota_of", lambda _: quota)
     watch, found = saturation.Saturation(workers, 1000, 0), []
     for step in range(1, 126):
         working_s = max(step / 20 - 5, 0)

@@ -62,7 +62,7 @@ class HealthProbe:
         self._read_throttled_s: Callable[[], float] = throttled_s if POD_VARIABLE in os.environ else float
 
     def start(self, workers: int = 1) -> None:
-        """`workers` is the number of processes that generate the load."""
+        """`workers` is the number of processes that generate the load on this host."""
         self.stop()
         self._lagged, self._final, self._earlier_lag_us = set(), None, 0
         self._reset()

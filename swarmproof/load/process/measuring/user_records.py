@@ -1,5 +1,6 @@
 """Writes the records of the users in this process, and measures its health. A master has no users and skips this."""
 
+import socket
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import replace
@@ -12,6 +13,7 @@ from swarmproof.load.control.time_slices import at_once
 from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.options.own import is_planned, own_option
+from swarmproof.load.options.run_settings import RunSettings
 from swarmproof.load.process.measuring.busy_poll import BusyPoll
 from swarmproof.load.process.measuring.generator_health import HealthProbe
 from swarmproof.load.process.measuring.littles_law import LittlesLaw, lanes_of
@@ -71,7 +73,7 @@ class UserRecords:
             self.busy_poll.start()
         if is_planned(self._environment.parsed_options):
             self._destinations.start()
-        self.probe.start(max(getattr(self._environment.parsed_options, "expect_workers", 1) or 1, 1))
+        self.probe.start(RunSettings.of(self._environment.parsed_options).workers_on(socket.gethostname()))
         self.little.start()
 
     def stopping(self, now_ns: int) -> None:

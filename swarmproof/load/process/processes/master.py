@@ -263,6 +263,7 @@ class Commander(RunExtension):
             token=mark(run),
             master_process=this_process(),
             master_network=loopback_targets.this_network(),
+            worker_ids=list(getattr(self.environment.runner, "clients", ())),
             users=options.num_users,
             warm_up_s=planned_s,
             is_warming_up=bool(self.environment.reset_stats or planned_s),
