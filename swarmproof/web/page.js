@@ -38,7 +38,7 @@ applyTheme();
 function tiles() {
   const t = data.total;
   const shown = [["State", data.state], ["Time", `${Math.max(0, data.now).toFixed(0)} s`], ["Users", grouped(data.users)],
-    ["Rate", `${grouped(data.rate)}/s`], ["p50", ms(t.count ? t.p50 : null)], ["p99", ms(t.count ? t.p99 : null)],
+    ["Rate", `${grouped(data.rate)}/s`], ["p50", ms(t.p50)], ["p99", ms(t.p99)],
     ["Failed", grouped(t.failed)], ["Unknown", grouped(t.unknown)], ["Dropped", grouped(t.dropped)]];
   const box = $("tiles");
   if (!box.children.length) box.append(...shown.map(([name]) => element("div", {}, element("dt", {}, name), element("dd"))));

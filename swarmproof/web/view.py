@@ -9,6 +9,7 @@ from swarmproof.core.yielding import interruptible
 from swarmproof.judge.outages.charts import PERIODS, beside_stalls, outage_bands, stall_bands
 from swarmproof.judge.outages.periods import Period
 from swarmproof.judge.outages.recovery import RecoveryTime
+from swarmproof.records.measurements.histogram import supports
 from swarmproof.records.measurements.metrics import BUILT_IN
 from swarmproof.records.measurements.violations import INFORMATIONAL
 from swarmproof.records.run.faults import FaultRecord
@@ -126,15 +127,15 @@ def _metrics(live: LiveRun) -> dict[str, Any]:
 
 
 def _total(live: LiveRun) -> dict[str, float | None]:
-    total = live.total()
+    total, timed = live.total(), live.store.measured().histogram().total
     dropped = next((line["dropped"] for line in interruptible(reversed(live.progress())) if "dropped" in line), 0)
     return {
         "count": total.count,
         "failed": total.failed,
         "unknown": total.unknown,
         "dropped": dropped,
-        "p50": None if total.is_untimed else total.p50_us / 1000,
-        "p99": None if total.is_untimed else total.p99_us / 1000,
+        "p50": total.p50_us / 1000 if supports(timed, 50) else None,
+        "p99": total.p99_us / 1000 if supports(timed, 99) else None,
     }
 
 

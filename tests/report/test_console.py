@@ -12,6 +12,8 @@ from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report import print_report, render_report
 from swarmproof.report.numbers import count, duration
+from swarmproof.report.summary import Summary
+from swarmproof.report.text.closing import summary_lines
 from swarmproof.report.wording import fault_line
 from tests.report import made
 from tests.report.snapshot import assert_snapshot
@@ -196,3 +198,10 @@ def test_the_effect_of_a_fault_does_not_depend_on_its_words():
     assert fault.effect == f"{first}; 9 dropped in total"
     fault.figures["packets_passed"] = 0
     assert fault.effect == "9 dropped in total"
+
+
+@pytest.mark.parametrize("text", ["swarmproof check '{} 2'", "{}/nodes/n1.log", "`swarmproof check {}`"])
+def test_a_step_with_a_long_path_can_be_copied(text):
+    step = text.format("/folder" * 20)
+    lines = summary_lines(Summary("UNKNOWN", "unknown", "no verdict", (), (step,), ()))
+    assert any(step in line for _, line in lines)

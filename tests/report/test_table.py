@@ -71,6 +71,15 @@ def test_the_details_have_further_percentiles(monkeypatch):
 def test_a_long_table_keeps_only_the_connections_that_had_trouble(monkeypatch, protocols, kept):
     counts = {f"{protocol} {action}": 3 for protocol in protocols for action in ("connect", "call")}
     store = store_of(counts, a=FAILED, b=UNKNOWN)
-    assert list(printed_rows(store)) == [*sorted(counts), "all"]
+    assert list(printed_rows(store)) == [*sorted(counts), "all but connects"]
     monkeypatch.delenv(DETAILS_VARIABLE)
     assert [name[0] for name in printed_rows(store) if name.endswith("connect")] == list(kept)
+
+
+@pytest.mark.parametrize(("protocols", "label"), [("ab", "all but connects"), ("abcdefg", "all")])
+def test_the_total_says_what_it_omits_only_beside_connections(monkeypatch, protocols, label):
+    monkeypatch.delenv(DETAILS_VARIABLE)
+    store = store_of({f"{protocol} {action}": 3 for protocol in protocols for action in ("connect", "call")})
+    assert printed_rows(store)[label]["count"] == str(3 * len(protocols))
+    assert percentile_table(store, ["a connect", None])[1][-1][0] == "all but connects"
+    assert percentile_table(store, ["a call", None])[1][-1][0] == "all"

@@ -48,4 +48,4 @@ def report(config: pytest.Config, path: Path = ROOT / REPORT_JSON) -> str:
         return ""
     made = performance_report(samples)
     write_report(made, path)
-    return console_block(made)
+    return console_block(made, with_all_percentiles=True)  # the seed's example has p99 of 8 samples

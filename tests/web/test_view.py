@@ -54,6 +54,14 @@ def test_before_the_first_test_every_table_says_so() -> None:
         assert set(tab["data"][0]) <= set(COLUMNS[tab["key"]])
 
 
+@pytest.mark.parametrize(("seconds", "shown"), [(0, []), (9, ["p50"]), (10, ["p50", "p99"])])
+def test_the_headline_has_only_percentiles_with_enough_requests(run, seconds, shown):
+    start = time.monotonic_ns() // SECOND * SECOND - 10 * SECOND
+    live = LiveRun(extension_of(run, "running", start_ns=start, store=recorded(start, seconds)))
+    total = view(live, start + 10 * SECOND)["total"]
+    assert [name for name in ("p50", "p99") if total[name] is not None] == shown
+
+
 def test_a_second_in_which_nothing_ended_is_shown_as_an_outage(run: RunDirectory) -> None:
     start = time.monotonic_ns() // SECOND * SECOND - 10 * SECOND
     live = LiveRun(extension_of(run, "running", start_ns=start, store=recorded(start, 10, skip=range(4, 6))))

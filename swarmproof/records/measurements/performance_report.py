@@ -28,6 +28,7 @@ from typing import Any, Final, TypedDict
 import numpy as np
 
 from swarmproof.core.portable import system
+from swarmproof.records.measurements.histogram import supports
 
 # The required latency, and the stricter goal.
 P95_THRESHOLD_MS: Final = 300.0
@@ -253,8 +254,8 @@ def _warnings(samples: Samples, metrics: Metrics, thresholds: Thresholds) -> lis
     return warnings
 
 
-def console_block(report: PerformanceReport) -> str:
-    """The block that is printed at the end of a session."""
+def console_block(report: PerformanceReport, *, with_all_percentiles: bool = False) -> str:
+    """The block that is printed at the end of a session. A percentile of too few samples is a dash by default."""
     line = "=" * _WIDTH
     head = [line, "PERFORMANCE REPORT - Round-Trip Command Latency", line, ""]
     metrics, thresholds = report["metrics"], report["thresholds"]
@@ -262,8 +263,12 @@ def console_block(report: PerformanceReport) -> str:
         return "\n".join([*head, "No performance data collected", "", line])
 
     def row(label: str, value: float | None, limit: float | None = None) -> str:
-        told = f"  {label + ':':<8}{value:>8.2f} ms"
-        return told if limit is None else f"{told}  (threshold: {limit:.1f} ms)"
+        told = f"  {label + ':':<8}{'–':>8}   " if value is None else f"  {label + ':':<8}{value:>8.2f} ms"
+        return told.rstrip() if limit is None else f"{told}  (threshold: {limit:.1f} ms)"
+
+    def percentile_row(percent: int, value: float | None, limit: float | None = None) -> str:
+        is_shown = with_all_percentiles or supports(metrics["sample_count"], percent)
+        return row(f"p{percent}", value if is_shown else None, limit)
 
     warnings = [f"⚠️  {warning}" for warning in report["warnings"]] or ["✅ All performance thresholds met"]
     return "\n".join(
@@ -278,9 +283,9 @@ def console_block(report: PerformanceReport) -> str:
             row("StdDev", metrics["stddev_ms"]),
             "",
             "Percentiles:",
-            row("p50", metrics["p50_ms"]),
-            row("p95", metrics["p95_ms"], thresholds["p95_ms"]),
-            row("p99", metrics["p99_ms"], thresholds["p99_ms"]),
+            percentile_row(50, metrics["p50_ms"]),
+            percentile_row(95, metrics["p95_ms"], thresholds["p95_ms"]),
+            percentile_row(99, metrics["p99_ms"], thresholds["p99_ms"]),
             "",
             *warnings,
             "",

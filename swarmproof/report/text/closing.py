@@ -23,9 +23,10 @@ WIDTH: Final = 120
 LABEL_WIDTH: Final = 10
 #: Only a clause that quotes a reply or a message is longer.
 _CLAUSE_CHARS: Final = 380
-#: A command of ours, an option with a quoted value, or the path of kept originals.
+#: A command of ours, an option with a quoted value, or the path of a log or of kept originals.
 _TO_COPY: Final = re.compile(
     rf"`(?:swarmproof|locust|python) [^`]*`|--[a-z-]+ {QUOTED}|(?<= )\S*/{ORIGINALS_PREFIX}\S+"
+    r"|(?<=^next {6})swarmproof check .*|(?<= )\S*/\S+\.log\b"
 )
 
 _STYLES: Final = {Value.NO: "red", Value.UNKNOWN: "yellow"}

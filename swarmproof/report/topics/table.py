@@ -1,6 +1,7 @@
 """The table of percentiles, the same for a plan, plain Locust, report.html and Locust's own report."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import replace
 from typing import Final
 
 from swarmproof.core.details import wants_details
@@ -48,7 +49,16 @@ def percentile_table(
     store: LatencyStore, names: Sequence[str | None], kind: str = RESPONSE
 ) -> tuple[list[str], list[list[str]]]:
     """Return the `supported_table` of these names. None stands for all requests."""
-    return supported_table([Figures.of(store, name, kind) for name in names])
+    return supported_table(
+        [Figures.of(store, name, kind) if name is not None else total_row(store, names, kind) for name in names]
+    )
+
+
+def total_row(store: LatencyStore, names: Iterable[str | None], kind: str = RESPONSE, label: str = "all") -> Figures:
+    """Return the figures of all requests. Beside a row of connections among `names`, the label excludes these."""
+    summary, timed = Figures.of(store, None, kind)
+    has_connections = not set(store.rows_in(Role.CONNECT)).isdisjoint(names)
+    return Figures(replace(summary, operation="all but connects" if has_connections else label), timed)
 
 
 def supported_table(figures: Sequence[Figures], without: Collection[str] = ()) -> tuple[list[str], list[list[str]]]:
@@ -90,7 +100,7 @@ def console_table(store: LatencyStore, *, with_total: bool = True) -> list[str]:
     rare = _rare_names([row for row in rows if row.operation not in connections]) if is_brief else set()
     omitted = connections | rare
     shown = [figures for figures in every if figures.summary.operation not in omitted]
-    total = [Figures.of(store)] if with_total and every[1:] else []
+    total = [total_row(store, (figures.summary.operation for figures in shown))] if with_total and every[1:] else []
     columns, texts = supported_table(shown + total, _DETAILED_COLUMNS if is_brief else ())
     lines = aligned([columns, *([short_name(name) if is_brief else name, *cells] for name, *cells in texts)])
     return lines + _omission_note(rare) + _notes(store, [figures.summary for figures in shown])

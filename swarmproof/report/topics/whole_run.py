@@ -9,7 +9,7 @@ from swarmproof.report.changes.cells import TAGS, Cell, Grid, Line
 from swarmproof.report.changes.samples import Phases
 from swarmproof.report.changes.subjects import Kind, times_of_subject
 from swarmproof.report.changes.table import ChangeTable
-from swarmproof.report.topics.table import supported_table
+from swarmproof.report.topics.table import supported_table, total_row
 
 
 def whole_run_grid(store: LatencyStore, table: ChangeTable) -> Grid:
@@ -18,7 +18,8 @@ def whole_run_grid(store: LatencyStore, table: ChangeTable) -> Grid:
         return Grid([], [], [])
     operations = set(store.operations())
     ((stretch,),) = Phases(store, []).stretches.values()
-    rows = [("all requests", "", Figures.of(store))] if len(operations) > 1 else []
+    total = total_row(store, (row.name for row in table.rows), label="all requests")
+    rows = [(total.summary.operation, "", total)] if len(operations) > 1 else []
     for row in table.rows:
         if row.kind is not Kind.TASK and row.name in operations:
             figures = Figures.of(store, row.name)

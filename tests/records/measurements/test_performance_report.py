@@ -71,7 +71,15 @@ def of(values: list[float]) -> PerformanceReport:
 
 
 def test_the_block_is_the_seeds_to_the_letter() -> None:
-    assert console_block(SEED_REPORT) == SEED_BLOCK
+    assert console_block(SEED_REPORT, with_all_percentiles=True) == SEED_BLOCK
+
+
+@pytest.mark.parametrize(("count", "shown"), [(1, ""), (19, "p50"), (99, "p50 p95"), (100, "p50 p95 p99")])
+def test_the_block_of_a_run_has_only_percentiles_with_enough_samples(count, shown):
+    report = of([7.0] * count)
+    rows = [line.split() for line in console_block(report).splitlines() if line.startswith("  p")]
+    assert [label.rstrip(":") for label, value, *_ in rows if value != "–"] == shown.split()
+    assert report["metrics"]["p99_ms"] == 7
 
 
 def test_the_json_has_exactly_the_seeds_schema(tmp_path: Path) -> None:

@@ -66,3 +66,17 @@ def test_a_user_who_thinks_gets_a_longer_step(tmp_path, think_s, least):
     step = finder.steps[-1]
     assert (finder.steps[0].outcome, step.outcome) == ("unknown", "passed"), step.reason
     assert least <= step.size.present <= len(log_of(step.trial.directory, "front"))
+
+
+@pytest.mark.parametrize(
+    ("timed", "limit", "shown"),
+    [
+        (1, ("fail_ratio", "< 1%"), (None, None)),
+        (99, ("fail_ratio", "< 1%"), (0.1, None)),
+        (100, ("fail_ratio", "< 1%"), (0.1, 0.2)),
+        (1, ("p99", "< 1s"), (None, 0.2)),
+    ],
+)
+def test_the_table_has_a_percentile_of_too_few_requests_only_for_a_limit(timed, limit, shown):
+    step = CapacityStep(3, 3, "", None, p50_s=0.1, latency_s=0.2, timed=timed)
+    assert step.shown_times_s(Goal((read_limit(*limit),))) == shown

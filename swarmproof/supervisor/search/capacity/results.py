@@ -265,7 +265,7 @@ class CapacityResult:
             yield "one user without wait_time sends as fast as it can; add one if the system limits the rate"
 
     def _row(self, step: CapacityStep) -> TrialRow:
-        times = [NOT_CHECKED if one is None else duration(one * 1e6) for one in (step.p50_s, step.latency_s)]
+        times = [NOT_CHECKED if one is None else duration(one * 1e6) for one in step.shown_times_s(self._goal)]
         failed = NOT_CHECKED if step.fail_ratio is None else f"{step.fail_ratio:.1%}"
         load = level_text(self._goal, step.level) + (f", {count(step.users)} users" if self._goal.by_rate else "")
         cells = [step.purpose, load, step.outcome, per_second(step.throughput_per_s), failed, *times]

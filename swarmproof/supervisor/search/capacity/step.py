@@ -13,6 +13,7 @@ from swarmproof.judge.checks.delivery.late_waking import lost_tasks
 from swarmproof.judge.checks.performance.measuring import why_inapplicable
 from swarmproof.judge.checks.performance.stalled_limits import Delays
 from swarmproof.judge.limit_language.statistics import MIN
+from swarmproof.records.measurements.histogram import supports
 from swarmproof.records.measurements.latency import RESPONSE
 from swarmproof.records.run.resources import ResourceReader
 from swarmproof.records.run.run_info import Machine
@@ -88,6 +89,8 @@ class CapacityStep:
     waiting: WaitingPlace | None = None
     #: Whether a feed had no row for some users, so that further ones would get none either.
     lacks_rows: bool = False
+    #: How many of its measured requests have a response time.
+    timed: int = 0
 
     @property
     def passed(self) -> bool:
@@ -113,6 +116,11 @@ class CapacityStep:
             return f"inconclusive: the load generator {self.generator}" if self.generator else "inconclusive"
         broken = ", ".join(dict.fromkeys(breach.limit for breach in self.breaches))
         return f"broken: {broken}" if broken else ""
+
+    def shown_times_s(self, goal: Goal) -> tuple[float | None, float | None]:
+        """Return `p50_s` and `latency_s`, or None with too few requests. The figure of a limit is always shown."""
+        has_latency = goal.latency_limit or supports(self.timed, 99)
+        return self.p50_s if supports(self.timed, 50) else None, self.latency_s if has_latency else None
 
     def to_json(self) -> dict[str, Any]:
         times = {"p50_ms": self.p50_s, "p99_ms": self.p99_s, "latency_ms": self.latency_s}
@@ -185,6 +193,7 @@ def _read_figures(step: CapacityStep, goal: Goal, window: MeasuredWindow, earlie
     step.requests_per_s, step.task_s = window.throughput()[0], window.task_s()
     step.fail_ratio, step.response_s, step.service_s = window.fail_ratio(), window.mean_s(RESPONSE), window.mean_s()
     if (times := window.times()).total:
+        step.timed = times.total
         step.p50_s, step.p99_s = (time_us / 1e6 for time_us in times.percentiles_us((50, 99)))
     step.latency_s = window.measure(goal.latency_limit) if goal.latency_limit else step.p99_s
     step.queued_s = step.service_s - min((one.service_s for one in (*earlier, step) if one.service_s), default=0.0)
