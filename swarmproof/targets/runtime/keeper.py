@@ -27,15 +27,13 @@ import socket
 import sys
 import time
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any, NamedTuple, NoReturn
 
-LAUNCHER = Path(__file__).with_name("launcher.py")
 PR_SET_PDEATHSIG = 1  # <linux/prctl.h>
 PR_SET_CHILD_SUBREAPER = 36
 EXIT_NOT_FOUND = 127  # as launcher.py
 IPC_RMID = 0  # <linux/ipc.h>
-SHARED_MEMORY = Path("/proc/sysvipc/shm")
+SHARED_MEMORY = "/proc/sysvipc/shm"
 DRAIN_S = 5.0
 BACKGROUND = b"&"
 # Between two looks at what is left: SIGKILL takes effect within microseconds, or after a wait for a disk.
@@ -77,6 +75,7 @@ def main() -> None:
     asker = socket.socket(fileno=int(sys.argv[1]))
     asker.set_inheritable(False)
     parent_pid, user, command, leaves, redirects = json.loads(asker.makefile("r").readline())
+    launcher = _load("launcher.py")
     before = signal.pthread_sigmask(signal.SIG_BLOCK, KEPT_BACK)
     become_keeper(parent_pid)
     upper = os.getpid()
@@ -97,15 +96,21 @@ def main() -> None:
     os.setsid()
     asker.sendall(f"{lower} {os.getpid()}\n".encode())  # its group can be signalled from here on
     signal.pthread_sigmask(signal.SIG_SETMASK, before)
-    python = [sys.executable, "-I", "-S", str(LAUNCHER)]
-    os.execv(python[0], [*python, f"{lower}:{user}" if user else str(lower), *command])
+    launcher.launch(lower, user, command)
+
+
+def _load(path: str) -> Any:
+    """Import a file beside this one, whose folder is not on the import path."""
+    import importlib.machinery
+
+    name = os.path.basename(path).removesuffix(".py")
+    loader = importlib.machinery.SourceFileLoader(name, os.path.join(os.path.dirname(__file__), path))
+    loader.exec_module(module := type(sys)(name))
+    return module
 
 
 def _install_redirects(arguments: list[Any], command: list[str]) -> Any:
-    import importlib.machinery
-
-    loader = importlib.machinery.SourceFileLoader("redirects", str(Path(__file__).parent / "sockets/redirects.py"))
-    loader.exec_module(module := type(sys)(loader.name))
+    module = _load("sockets/redirects.py")
     try:
         return module.Redirector(*arguments)
     except OSError as error:
@@ -188,7 +193,8 @@ def kill_children() -> bool:
 def remove_shared_memory(creators: dict[int, int], began_s: int) -> None:
     """The segments that these processes have made and nobody uses: PostgreSQL leaves one when it is killed."""
     try:
-        lines = SHARED_MEMORY.read_text().splitlines()
+        with open(SHARED_MEMORY, "rb") as file:
+            lines = file.readlines()
     except OSError:
         return
     for line in lines[1:]:

@@ -34,10 +34,8 @@ def become(user: str) -> None:
         os.chdir("/")
 
 
-def main() -> None:
-    parent, _, user = sys.argv[1].partition(":")
-    parent_pid = int(parent)
-    command = sys.argv[2:]
+def launch(parent_pid: int, user: str, command: list[str]) -> None:
+    """Never returns. A keeper calls it in its child, which saves the start of another interpreter."""
     prctl = None
     if sys.platform.startswith("linux"):
         import ctypes
@@ -68,4 +66,5 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    parent, _, name = sys.argv[1].partition(":")
+    launch(int(parent), name, sys.argv[2:])
