@@ -9,26 +9,23 @@ names this file; the underscore keeps it out of the scenarios of plans, and out 
 
 The supervisor cannot live in a process that gevent has patched, so this one replaces itself with
 `swarmproof.commands.main_job`, before it imports the users. That keeps the pid, the terminal and the exit code of the
-command, and starts Locust again as its child, with the arguments that were typed.
+command, and starts Locust again as its child, with the arguments that were typed. While this file is unedited, most
+commands are replaced even before Locust loads it; see `swarmproof.load.startup.hand_over`.
 """
 
 import os
 import sys
 from pathlib import Path
-from typing import Final
 
 from locust.argument_parser import DEFAULT_CONFIG_FILES, get_empty_argument_parser
 
 from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.load.locust_adapter.locust_help import asks_for_help
 from swarmproof.load.options.own import is_planned
+from swarmproof.load.startup.hand_over import hand_over
 from swarmproof.targets.runtime.errors import TargetError
-from swarmproof.targets.runtime.lost_output import flush_or_drop
-from swarmproof.targets.runtime.own_python import own_environment, own_program
 from swarmproof.targets.runtime.platform_support import require_unix
 lazy from swarmproof.load.fleet.joining.scripts import main_users
-
-_PROGRAM: Final = "swarmproof.commands.main_job"
 
 
 def _hand_over_to_supervisor(folder: Path) -> None:
@@ -43,9 +40,7 @@ def _hand_over_to_supervisor(folder: Path) -> None:
     except TargetError as error:
         print(f"error: {error}", file=sys.stderr)
         sys.exit(EXIT_HARNESS)
-    command = own_program(_PROGRAM, str(folder), *sys.argv[1:])
-    flush_or_drop(sys.stdout)
-    os.execve(command[0], command, os.environ | own_environment())
+    hand_over(folder)
 
 
 def _commands_test() -> bool:

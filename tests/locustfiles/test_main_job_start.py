@@ -1,11 +1,13 @@
 """The start of the main job: what each of its processes imports, and how it ends early."""
 
+import os
 import signal
 from collections import defaultdict
 
 import psutil
 import pytest
 
+from swarmproof.load.startup.hand_over import is_surely_main_job
 from tests.support.processes import ROOT
 from tests.support.real_runs import RealRun, real_run
 
@@ -90,3 +92,48 @@ def test_a_signal_during_the_start_leaves_no_process(checkout, number, processes
         run.main.signal(number)
         run.main.wait(120)
         assert psutil.wait_procs(started, timeout=30)[1] == []
+
+
+@pytest.fixture
+def plain_checkout(checkout, monkeypatch):
+    monkeypatch.chdir(checkout)
+    monkeypatch.setenv("HOME", str(checkout / "home"))
+    (checkout / "home").mkdir()
+    for name in [name for name in os.environ if name.startswith("LOCUST_")]:
+        monkeypatch.delenv(name)
+    assert is_surely_main_job([])
+    return checkout
+
+
+@pytest.mark.parametrize("arguments", ["--headless -u 20 -t10s", "--master --web-port=0 MixedRaftKv", "-H raft://h:1"])
+def test_a_plain_command_is_handed_over_early(plain_checkout, arguments):
+    assert is_surely_main_job(arguments.split())
+
+
+@pytest.mark.parametrize(
+    "word", ["-fx.py", "--locustfile=x.py", "--locustf", "--config", "--worker", "-l", "--show-task-ratio", "-h", "-V"]
+)
+def test_an_option_that_may_change_the_job_is_left_to_locust(plain_checkout, word):
+    assert not is_surely_main_job(["--headless", word])
+
+
+def test_a_variable_of_locust_is_left_to_locust(plain_checkout, monkeypatch):
+    monkeypatch.setenv("LOCUST_MODE_WORKER", "1")
+    assert not is_surely_main_job([])
+
+
+@pytest.mark.parametrize(
+    ("name", "text"),
+    [
+        *((name, "") for name in ("locustfile.py", "locust.conf", "home/.locust.conf", "pyproject.toml")),
+        ("pyproject.toml", "["),
+        ("pyproject.toml", '[tool.locust]\nlocustfile = "locustfiles/_main.py"\nworker = true'),
+        ("locustfiles/_main.py", "import locust"),
+    ],
+)
+def test_a_file_of_the_user_is_left_to_locust(plain_checkout, name, text):
+    if (link := plain_checkout / name.partition("/")[0]).is_symlink():
+        link.unlink()
+    (file := plain_checkout / name).parent.mkdir(exist_ok=True)
+    file.write_text(text)
+    assert not is_surely_main_job([])

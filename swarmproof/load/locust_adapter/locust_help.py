@@ -4,8 +4,9 @@
 A locustfile that imports any part of swarmproof gets protected ports, even if that part is not the extension.
 
 What comes that early is gevent: when a program has it patch the standard library, it calls whom a distribution names as
-an entry point (`gevent.plugins.monkey.did_patch_all` in pyproject.toml). That is `prepare`. It does nothing unless the
-program is `locust`. There it waits until Locust looks for plugins, which it does when its parser can be had.
+an entry point (`gevent.plugins.monkey.will_patch_all` in pyproject.toml). That is `prepare`. It does nothing unless the
+program is `locust`. The main job's supervisor takes over here. Other commands wait until Locust looks for plugins,
+which it does when its parser can be had.
 
 A Locust that does these things in another way reads its files itself, and shows its own options only.
 """
@@ -21,13 +22,15 @@ lazy from swarmproof.load.locust_adapter.startup import after_script_imports_us
 
 #: What Locust tries to import when the rest of it is there.
 _LAST_IMPORT: Final = "locust_plugins"
-#: As an entry point, this module starts one of a higher layer.
+#: As an entry point, this module starts those of higher layers.
+_HAND_OVER: Final = "swarmproof.load.startup.hand_over"
 _PORTS: Final = "swarmproof.load.fleet.listening"
 
 
 def prepare(_event: object) -> None:
     """Called by gevent."""
     if _is_locust(sys.argv, sys.orig_argv):
+        import_module(_HAND_OVER).hand_over_early()
         sys.meta_path.insert(0, _WaitForPlugins(wants_help=asks_for_help(sys.argv, sys.orig_argv)))
 
 
