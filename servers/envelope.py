@@ -18,6 +18,7 @@ that is anything else (msgpack, another type or version, malformed, unfinished) 
 """
 
 import argparse
+import gc
 import socket
 import struct
 import time
@@ -397,4 +398,5 @@ def main() -> int:
 
 
 if __name__ == "__main__":
+    gc.freeze()  # collecting the modules would be most of the time of a stop
     run(main)

@@ -3,6 +3,8 @@
 python -m swarmproof.servers.websocket_echo --port 8080
 """
 
+import gc
+
 from swarmproof.protocols.websocket import Binary, Text
 from swarmproof.servers.serving import run
 from swarmproof.servers.websocket_serving import serve_websocket, websocket_parser
@@ -22,4 +24,5 @@ def main() -> int:
 
 
 if __name__ == "__main__":
+    gc.freeze()  # collecting the modules would be most of the time of a stop
     run(main)

@@ -6,6 +6,7 @@ A method is a function from params to result; `methods().register(name, function
 for params that it cannot use, or RpcMethodError(message, code, data).
 """
 
+import gc
 import random
 import time
 from collections.abc import Callable
@@ -103,4 +104,5 @@ def _connection_with(bug: str) -> type[WebSocketConnection]:
 
 
 if __name__ == "__main__":
+    gc.freeze()  # collecting the modules would be most of the time of a stop
     run(main)

@@ -1,6 +1,7 @@
 """`python -m swarmproof.servers.f00d --port 9000 --script "DISCONNECT,SUCCESS" --admin-port 9100`"""
 
 import argparse
+import gc
 
 lazy from prometheus_client import CollectorRegistry
 
@@ -138,4 +139,5 @@ def _connection_with(bug: str) -> type[DeviceConnection]:
 
 
 if __name__ == "__main__":
+    gc.freeze()  # collecting the modules would be most of the time of a stop
     run(main)

@@ -1,5 +1,6 @@
 """`python -m swarmproof.servers.raft`: one node of a Raft cluster."""
 
+import gc
 import socket
 from collections.abc import Callable
 from pathlib import Path
@@ -140,4 +141,5 @@ def _node_with(bug: str) -> type[RaftNode]:
 
 
 if __name__ == "__main__":
+    gc.freeze()  # collecting the modules would be most of the time of a stop
     run(main)
