@@ -54,7 +54,7 @@ from swarmproof.supervisor.load import describe_load
 from swarmproof.supervisor.performance_report import print_f00d_report
 from swarmproof.supervisor.phases.watch import PhaseWatch
 from swarmproof.supervisor.reads.read_back import print_cleanup, print_preflight
-from swarmproof.supervisor.reads.read_phase import ReadPhase
+from swarmproof.supervisor.reads.read_phase import POLL_S, ReadPhase
 from swarmproof.supervisor.recovery_wait import finish_failover
 from swarmproof.supervisor.request import HarnessFailed, LoadRefused, RunRequest
 from swarmproof.supervisor.run_facts import (
@@ -417,7 +417,7 @@ class LoadTest:
 
     def _locust_is_running(self) -> bool:
         """Wait for one polling interval, and show Locust's output."""
-        is_running = not self._fleet.finished.wait(LOOK_AGAIN_S)
+        is_running = not self._await_next_poll()
         self._fleet.output.show_new()
         if self._fleet.web_address or self._request.launch.expect_workers:  # the load begins when the user acts
             self._tell_ignored_settings()
@@ -426,6 +426,16 @@ class LoadTest:
         if is_running and self.testbed.ended.is_set():
             raise Interrupted("swarmproof down")
         return is_running
+
+    def _await_next_poll(self) -> bool:
+        """Return whether Locust has exited. After a headless load, the wait ends as soon as Locust is ready to read."""
+        finished, phase = self._fleet.finished, self._read_phase
+        if self._fleet.web_address or not phase.has_load_ended:
+            return finished.wait(LOOK_AGAIN_S)
+        due_s = time.monotonic() + LOOK_AGAIN_S
+        while time.monotonic() < due_s and not (finished.is_set() or phase.is_ready):
+            finished.wait(POLL_S)
+        return finished.is_set()
 
     def _read_progress(self) -> Sequence[ProgressLine]:
         self._leadership.look(time.monotonic_ns())

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger("swarmproof.fleet")
 
-POLL_S: Final = 0.02
+POLL_S: Final = 0.01
 
 
 class FinalReader:

@@ -37,7 +37,7 @@ from swarmproof.supervisor.reads.read_job import overdue, read_stores, time_limi
 from swarmproof.supervisor.testbed import Testbed
 from swarmproof.targets.runtime.ending import handling
 
-POLL_S: Final = 0.02
+POLL_S: Final = 0.01
 #: The time for Locust to list the remaining objects, after a request that may be under way.
 _LISTED_WITHIN_S: Final = 15.0
 #: `timeout` and `make` deliver one signal twice.

@@ -91,7 +91,8 @@ class ControlServer:
             try:
                 connection, _ = self._listener.accept()
             except OSError:  # a caller that is gone again, or no descriptors left: the next one is to be answered
-                time.sleep(ACCEPT_AGAIN_S)
+                if not self._closing:
+                    time.sleep(ACCEPT_AGAIN_S)
                 continue
             self._slots.acquire()
             try:

@@ -34,6 +34,7 @@ PR_SET_CHILD_SUBREAPER = 36
 EXIT_NOT_FOUND = 127  # as launcher.py
 IPC_RMID = 0  # <linux/ipc.h>
 SHARED_MEMORY = "/proc/sysvipc/shm"
+MAX_STAT_BYTES = 4096  # a short name and about 50 numbers
 DRAIN_S = 5.0
 BACKGROUND = b"&"
 # Between two looks at what is left: SIGKILL takes effect within microseconds, or after a wait for a disk.
@@ -57,8 +58,11 @@ class Entry(NamedTuple):
 def entry_of(pid: int) -> Entry | None:
     """None when there is no such process."""
     try:
-        with open(f"/proc/{pid}/stat", "rb") as file:
-            fields = file.read().rpartition(b")")[2].split()
+        descriptor = os.open(f"/proc/{pid}/stat", os.O_RDONLY)  # `open` makes three times as many system calls
+        try:
+            fields = os.read(descriptor, MAX_STAT_BYTES).rpartition(b")")[2].split()
+        finally:
+            os.close(descriptor)
     except OSError:
         return None
     return Entry(pid, fields[0].decode(), int(fields[1]), int(fields[19]))
