@@ -14,6 +14,7 @@ from swarmproof.core.quick_imports import without_collections
 _MODULES: Final = (
     *("swarmproof.judge.judging", "swarmproof.report.summary", "swarmproof.report.templating"),
     *("swarmproof.report.pages.html", "swarmproof.report.conclusion", "plotly.offline"),
+    *("numpy.ma", "swarmproof.judge.checks.performance.default_limit.evaluation"),
 )
 #: The templates that every report needs.
 _TEMPLATES: Final = (
@@ -21,11 +22,16 @@ _TEMPLATES: Final = (
     *("first_screen.html", "first_screen.js", "changes.html", "checks.html", "load.html", "load.js", "hops.html"),
     "examples.html",
 )
+#: Those that a run with servers and faults adds.
+_OF_SUPERVISOR: Final = (
+    *("faults.html", "services.html", "services.js", "targets.html", "breakdown.html"),
+    *("hop_drawing.html", "hop_table.html", "hop_legend.html", "hops.css", "hops.js", "elections.html"),
+)
 
-_remaining = [*_MODULES, *_TEMPLATES]
+_remaining = [*_MODULES, *_TEMPLATES, *_OF_SUPERVISOR]
 
 
-def preload_conclusion(is_idle: Callable[[], bool]) -> None:
+def preload_conclusion(is_idle: Callable[[], bool], *, is_supervised: bool = True) -> None:
     """Import the conclusion and prepare its report, for as long as `is_idle()`. A further call goes on from there."""
     if not _remaining:
         return
@@ -33,6 +39,6 @@ def preload_conclusion(is_idle: Callable[[], bool]) -> None:
         while _remaining and is_idle():
             if (name := _remaining.pop(0)) in _MODULES:
                 import_module(name)
-            else:
+            elif is_supervised or name in _TEMPLATES:
                 import_module("swarmproof.report.templating").TEMPLATES.get_template(name)
         gc.freeze()  # later collections, including that at exit, skip all this
