@@ -50,6 +50,8 @@ MAX_QUEUE_BYTES: Final = 32 * 1024 * 1024
 # A peer that restarts is back within this: short enough that an election does not wait for it.
 REDIAL_MIN_S: Final = 0.05
 REDIAL_MAX_S: Final = 0.5
+# The nodes of a cluster start at about the same time, so a closed port does not lengthen the pauses at first.
+STARTING_S: Final = 3.0
 HANDSHAKE_S: Final = 2.0
 # A link on which nothing sent is acknowledged for so long is broken: dial again.
 UNACKNOWLEDGED_MS: Final = 5000
@@ -190,6 +192,7 @@ class PeerLink:
 
     def _keep_dialling(self) -> None:
         pause_s = REDIAL_MIN_S
+        started_s = time.monotonic()
         while True:
             try:
                 sock, key = self._dial()
@@ -197,7 +200,8 @@ class PeerLink:
                 self._complain(getattr(error, "strerror", None) or str(error) or type(error).__name__)
                 # Jitter: nodes that lost each other at the same time do not all come back at the same time.
                 gevent.sleep(pause_s * random.uniform(0.5, 1.0))
-                pause_s = min(2 * pause_s, REDIAL_MAX_S)
+                if not isinstance(error, ConnectionRefusedError) or time.monotonic() - started_s > STARTING_S:
+                    pause_s = min(2 * pause_s, REDIAL_MAX_S)
                 continue
             pause_s = REDIAL_MIN_S
             self._connect(sock, key)
