@@ -15,6 +15,7 @@ from swarmproof.core.redaction import remember_process
 from swarmproof.load.locust_adapter.startup import import_locust_quickly
 from swarmproof.load.startup.spare_messages import ANSWER_MARK, Answer, MainCommand
 from swarmproof.load.startup.used_files import SCENARIOS_PACKAGE
+lazy from swarmproof.load.control.pauses import prepare_worker
 lazy from swarmproof.load.process.preparation.main_command import read_main_command
 
 #: Large modules that every load needs. Their import must not depend on the job's arguments or variables.
@@ -35,6 +36,8 @@ def wait_as_spare() -> None:
         answer = _answer(MainCommand(*command))
         sys.stdout.buffer.write(ANSWER_MARK + json.dumps(answer).encode() + b"\n")
         sys.stdout.flush()
+        if answer.job is not None:
+            prepare_worker()  # while the servers start
     if not (message := sys.stdin.buffer.read()):
         sys.exit()
     sys.argv[1:], variables, log = json.loads(message)
