@@ -210,13 +210,13 @@ def test_a_postgresql_server_stands_still_with_all_of_its_processes(around: Cont
         tree = server.process._tree
         assert tree is not None
         with server.connect() as connection:
-            connection.status()
+            connection.node_status()
             assert len({os.getsid(entry.pid) for entry in tree.members()}) > 1, "groups of their own"
             server.process.pause()
             assert server.process.is_stopped_by_kernel()
             assert {entry.state for entry in tree.members()} == {"T"}
             server.process.resume()
-            connection.status()
+            connection.node_status()
         made = [line.split()[1] for line in segment_lines() if int(line.split()[4]) == server.process.pid]
         assert made, "PostgreSQL marks its data as in use by a segment of shared memory"
         server.process.kill()
