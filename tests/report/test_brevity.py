@@ -68,7 +68,7 @@ def test_unnamed_urls_are_complete_only_in_the_details(tmp_path, monkeypatch):
     contents.use_verdict(Verdict([passed("liveness", recovery={"after_s": 4, "too_rare": names})]))
     short = printed(contents)
     assert short.count("\nGET ") == MAX_ROWS
-    assert max(map(len, short.splitlines())) <= WIDTH
+    assert max(map(len, short.splitlines()[:-1])) <= WIDTH  # the last has the path of the report, which is not cut
     assert all(part in short for part in ("row=99 ", "71 more names", "name="))
     assert "more characters" not in answers_in(short)["recovery"]
     monkeypatch.setenv(DETAILS_VARIABLE, "1")

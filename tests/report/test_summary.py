@@ -127,7 +127,7 @@ def test_a_long_result_names_each_problem_and_the_details_have_the_rest(tmp_path
     short = printed(contents)
     assert all(f"fault {n}: " in short for n in range(30))
     assert len(answers_in(short)["next"].splitlines()) == len(summary_of(contents).next_steps) > 1
-    assert max(map(len, short.splitlines())) <= WIDTH
+    assert max(map(len, short.splitlines()[:-1])) <= WIDTH  # the last has the path of the report, which is not cut
     assert answers_in(short)["verdict"].endswith(".")
     monkeypatch.setenv(DETAILS_VARIABLE, "1")
     full = printed(contents)

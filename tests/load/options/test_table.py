@@ -29,8 +29,12 @@ def adds_argument(source: str) -> bool:
 def test_no_option_is_added_to_locusts_parser_outside_the_table() -> None:
     sources = (path for folder in IN_LOCUST for path in (ROOT / folder).rglob("*.py"))
     adding = {path.relative_to(ROOT).as_posix() for path in sources if adds_argument(path.read_text("utf-8"))}
-    # The second has a parser of its own, which only splits a command line.
-    assert adding == {"swarmproof/load/options/parser.py", "swarmproof/load/startup/arguments.py"}
+    # The others have parsers of their own, which only sort a command line.
+    assert adding == {
+        "swarmproof/load/options/parser.py",
+        "swarmproof/load/startup/arguments.py",
+        "locustfiles/_main.py",
+    }
 
 
 def test_the_table_imports_neither_locust_nor_the_parsers_of_its_values() -> None:

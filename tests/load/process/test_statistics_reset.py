@@ -26,7 +26,7 @@ from swarmproof.records.run.observations import read_observations
 from swarmproof.records.run_directory import RunDirectory
 
 
-def environment() -> Any:
+def environment():
     made = Environment(parsed_options=Namespace())
     setup_distributed_stats_event_listeners(made.events, made.stats)
     return made
