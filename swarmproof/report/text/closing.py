@@ -26,7 +26,7 @@ _CLAUSE_CHARS: Final = 380
 #: A command of ours, an option with a quoted value, or the path of a log or of kept originals.
 _TO_COPY: Final = re.compile(
     rf"`(?:swarmproof|locust|python) [^`]*`|--[a-z-]+ {QUOTED}|(?<= )\S*/{ORIGINALS_PREFIX}\S+"
-    r"|(?<=^next {6})swarmproof check .*|(?<= )\S*/\S+\.log\b"
+    r"|(?<=^next {6})swarmproof check .*|(?<= )\S*/(?:\S+\.)?log\b"
 )
 
 _STYLES: Final = {Value.NO: "red", Value.UNKNOWN: "yellow"}
