@@ -13,12 +13,14 @@ import shutil
 import tempfile
 import time
 import zlib
-from collections.abc import Iterator
+from collections.abc import Hashable, Iterator
+from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
 from swarmproof.core.portable import system
 from swarmproof.core.redaction import redact_data, remember
+from swarmproof.core.redaction.known import redaction_state
 from swarmproof.core.redaction.options import plan_without_option_values, remember_secret_flags
 
 #: Where run directories are created by default.
@@ -126,10 +128,8 @@ class RunDirectory:
         """The parsed file, or None when it does not exist. Errors: RunDirectoryError when it is not JSON."""
         path = self.path / name
         try:
-            value = json.loads(system.when_unused(path.read_bytes).decode())
-            if name == RUN_JSON:
-                return _without_secrets(_without_checksum(value))  # earlier releases stored secrets
-            return value
+            text = system.when_unused(path.read_bytes).decode()
+            return json.loads(_redacted_run_json(text, redaction_state()) if name == RUN_JSON else text)
         except FileNotFoundError:
             return None
         except (ValueError, RecursionError) as error:
@@ -138,6 +138,12 @@ class RunDirectory:
     def update_json(self, name: str, values: dict[str, Any]) -> None:
         """Merge ``values`` into the object in ``name`` (one writer at a time is assumed)."""
         self.write_json(name, {**(self.read_json(name) or {}), **values})
+
+
+@lru_cache(maxsize=1)
+def _redacted_run_json(text: str, _state: Hashable) -> str:
+    """Earlier releases stored secrets. The search for them is slow, and most steps of a command read the same text."""
+    return json.dumps(_without_secrets(_without_checksum(json.loads(text))))
 
 
 def _with_checksum(facts: Any) -> Any:

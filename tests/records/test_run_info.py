@@ -12,6 +12,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from swarmproof.core.redaction.known import forget, remember_secret
 from swarmproof.judge import UNKNOWN, VALID, judge
 from swarmproof.judge.files import judge_file
 from swarmproof.records.run.load_info import LoadInfo
@@ -173,3 +174,17 @@ def test_a_plan_with_a_bound_that_is_no_number_is_refused() -> None:
     assert parse_plan(plan + "inf", "plan.toml").evidence == {"recovery_within_s": float("inf")}
     with pytest.raises(PlanError, match="recovery_within_s"):
         parse_plan(plan + '"5s"', "plan.toml")
+
+
+def test_an_unchanged_run_json_is_read_without_the_secrets_that_are_known_by_then(tmp_path):
+    run, secret = RunDirectory(tmp_path), "kq7Zr2xW9pLm4Tv8"
+    run.write_json("run.json", {"title": f"with {secret}", "limits": []})
+    try:
+        for _ in range(2):
+            found = run.read_json("run.json")
+            assert (found["title"], found["limits"]) == (f"with {secret}", [])
+            found["limits"].append("a change by one reader")
+        remember_secret(secret)
+        assert run.read_json("run.json")["title"] == "with ***"
+    finally:
+        forget()

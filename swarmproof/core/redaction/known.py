@@ -5,7 +5,7 @@ import html
 import json
 import os
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Hashable, Iterator, Sequence
 from contextvars import ContextVar
 from functools import lru_cache
 from itertools import islice
@@ -48,6 +48,8 @@ _known: dict[str, tuple[int, int]] = {}
 _index: tuple[object, Pieces] = (_known, Pieces(()))
 _recent: Final = RecentSecrets()
 _spared: ContextVar[Sequence[str]] = ContextVar("spared", default=())
+#: Replaced after each change of the remembered values.
+_version = object()
 
 
 def redact(text: str) -> str:
@@ -65,6 +67,17 @@ def _redact(text: str) -> str:
 
 
 _redact_cached = lru_cache(maxsize=4096)(_redact)
+
+
+def _note_change() -> None:
+    global _version
+    _redact_cached.cache_clear()
+    _version = object()
+
+
+def redaction_state() -> Hashable:
+    """Return a key for caches. As long as it is equal, the same input is redacted and remembered in the same way."""
+    return _version, frozenset(SECRET_FLAGS), tuple(_spared.get())
 
 
 def redact_path(path: str) -> str:
@@ -135,7 +148,7 @@ def remember_recent(value: str) -> bool:
     if _recent.is_fresh(value) or not is_distinctive(value):
         return False
     _recent.add(forms_of(value))
-    _redact_cached.cache_clear()
+    _note_change()
     return True
 
 
@@ -204,7 +217,7 @@ def _add(values: dict[str, tuple[int, int]]) -> None:
         values = {value: context for value, context in values.items() if not any(value in name for name in names)}
     if len(_known) < _MAX_VALUES and not values.keys() <= _known.keys():
         _known = _known | values
-        _redact_cached.cache_clear()
+        _note_change()
 
 
 @contextlib.contextmanager
@@ -223,7 +236,7 @@ def forget() -> None:
     _known = {}
     _recent.clear()
     SECRET_FLAGS.clear()
-    _redact_cached.cache_clear()
+    _note_change()
 
 
 def environment_for_children(*, within: str | None = None) -> dict[str, str]:
