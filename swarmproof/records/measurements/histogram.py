@@ -59,20 +59,13 @@ def count_distinct(values: Ints, weights: Ints | None = None) -> tuple[Ints, Int
 
 def highest_equivalent_us(indices: Ints) -> Ints:
     """The largest value that falls into each bucket: what HdrHistogram reports for a percentile."""
-    return lowest_equivalent_us(indices) + (np.int64(1) << _shift(indices)) - 1
+    return lowest_equivalent_us(indices + 1) - 1
 
 
 def lowest_equivalent_us(indices: Ints) -> Ints:
-    bucket = (indices >> _SUB_BUCKET_HALF_MAGNITUDE) - 1
-    sub_bucket = (indices & (_SUB_BUCKET_HALF - 1)) + _SUB_BUCKET_HALF
-    sub_bucket = np.where(bucket < 0, sub_bucket - _SUB_BUCKET_HALF, sub_bucket)
-    values: Ints = sub_bucket << _shift(indices)
+    shift = np.maximum((indices >> _SUB_BUCKET_HALF_MAGNITUDE) - 1, 0)
+    values: Ints = (indices - (shift << _SUB_BUCKET_HALF_MAGNITUDE)) << shift
     return values
-
-
-def _shift(indices: Ints) -> Ints:
-    shift: Ints = np.maximum((indices >> _SUB_BUCKET_HALF_MAGNITUDE) - 1, 0)
-    return shift
 
 
 def supports(count: int, percent: float) -> bool:
@@ -129,8 +122,8 @@ class Histogram:
         if not total:
             return [0.0] * len(percents)
         wanted = [max(1, math.ceil(math.nextafter(percent, -math.inf) * total / 100)) for percent in percents]
-        positions = np.minimum(np.searchsorted(np.cumsum(self.counts), wanted), len(self.indices) - 1)
-        values = highest_equivalent_us(self.indices[positions])
+        positions = self.counts.cumsum().searchsorted(wanted)
+        values = highest_equivalent_us(self.indices.take(positions, mode="clip"))
         return [float(min(max(value, self.min_us), self.max_us)) for value in values.tolist()]
 
     def above(self, limit_us: float) -> Histogram:
