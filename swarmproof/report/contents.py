@@ -106,6 +106,7 @@ class Contents:
     failure_examples: list[Example] = field(default_factory=list, init=False)
     #: None for a run that has recorded none.
     hops: HopRecord | None = field(default=None, init=False)
+    _result: tuple[str, Result] | None = field(default=None, init=False)
     _changes: ChangeTable | None = field(default=None, init=False)
     _breakdown: Breakdown | None = field(default=None, init=False)
     _elections: list[Election] | None = field(default=None, init=False)
@@ -127,9 +128,13 @@ class Contents:
 
     @property
     def result(self) -> Result:
-        """The one result that every output shows."""
+        """The one result that every output shows. It is kept until one of its inputs changes."""
         info = self.info
-        return result_of(self.stored, [*info.harness_problems, *self.problems], info.load.locust_exit)
+        inputs = self.stored, [*info.harness_problems, *self.problems], info.load.locust_exit
+        key = repr(inputs)
+        if self._result is None or self._result[0] != key:
+            self._result = key, result_of(*inputs)
+        return self._result[1]
 
     @property
     def changes(self) -> ChangeTable:
