@@ -337,7 +337,7 @@ class ClusterTarget(Target):
                 dead = {m.name for m in self._members if m.process.state is State.EXITED} if skip_the_dead else set()
                 if dead.issuperset(silent) or time.monotonic() > deadline:
                     return silent
-                time.sleep(0.02)
+                time.sleep(0.002)  # it only reads what the watch has seen
 
     def outdated_readers(self, late: Sequence[str]) -> list[int]:
         """Return the numbers of the nodes that may serve stale reads while the nodes named in `late` lag behind."""
