@@ -8,13 +8,14 @@ login.
 """
 
 import json
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
+from itertools import batched, chain
 from typing import Any, Final, NamedTuple
 
 from swarmproof.core.network.addresses import Host
 from swarmproof.records.histories.history import history_of, is_write, steps_of
-from swarmproof.records.histories.operations import OK, OURS, HistoryError
+from swarmproof.records.histories.operations import OK, OURS, HistoryError, read_operations
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.storage.appending import append_text
 from swarmproof.records.storage.formats import FORMAT_KEY, WRITERS_FORMAT
@@ -24,6 +25,9 @@ from swarmproof.records.workloads import KEYS, is_declared
 FOLDER: Final = "writers"
 #: The name in run.json of a run's only store, unless it is the plan's cluster.
 STORE: Final = "store"
+
+#: The process, the client, the model, the operation and key of each step, and whether it succeeded.
+type _Call = tuple[str, int, str, tuple[tuple[str, str | None], ...], bool]
 
 
 class Writer(NamedTuple):
@@ -95,14 +99,12 @@ def written_in(run: RunDirectory) -> list[Written]:
     writers = _read_writers(run)
     touched: dict[tuple[str, str | None], dict[Writer | None, bool]] = {}
     answered = set()
-    for event in history_of(run):
-        if event.process in OURS or is_declared(event.model):
-            continue
-        writer = writers.get((event.process, event.client))
-        for what, name, _ in steps_of(event):
-            by = touched.setdefault((event.model, name), {})
-            by[writer] = by.get(writer) or is_write(event.model, what)
-        if event.status == OK:
+    for process, client, model, steps, is_answered in _without_repeats(_calls_in(run)):
+        writer = writers.get((process, client))
+        for what, name in steps:
+            by = touched.setdefault((model, name), {})
+            by[writer] = by.get(writer) or is_write(model, what)
+        if is_answered:
             answered.add(writer)
     reached = {writer and writer.host.url for writer in answered}
     involved = {writer for by in touched.values() if any(by.values()) for writer in by}
@@ -116,6 +118,22 @@ def written_in(run: RunDirectory) -> list[Written]:
                 found[writer] = Written(writer, reached=(writer and writer.host.url) in reached, isolated=isolated)
             found[writer].names.setdefault(model, []).extend([] if name is None else [name])
     return [found[writer] for writer in sorted(found, key=repr)]
+
+
+def _calls_in(run: RunDirectory) -> Iterator[_Call]:
+    """Yield the users' calls to stores. Making an event of each key-value operation would take longer."""
+    for one in read_operations(run):
+        if one.process not in OURS:
+            yield one.process, one.client, KEYS, ((one.op, one.key),), one.status == OK and one.ok is not False
+    for event in history_of(run, with_keys=False):
+        if event.process not in OURS and not is_declared(event.model):
+            steps = tuple((what, name) for what, name, _ in steps_of(event))
+            yield event.process, event.client, event.model, steps, event.status == OK
+
+
+def _without_repeats(calls: Iterator[_Call]) -> Iterator[_Call]:
+    """Drop most repeats, in bounded memory."""
+    return chain.from_iterable(map(dict.fromkeys, batched(calls, 10_000, strict=False)))
 
 
 def store_names(stores: Sequence[Written]) -> list[str]:
