@@ -26,7 +26,7 @@ import signal
 import socket
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple, NoReturn
 
 PR_SET_PDEATHSIG = 1  # <linux/prctl.h>
@@ -68,9 +68,9 @@ def entry_of(pid: int) -> Entry | None:
     return Entry(pid, fields[0].decode(), int(fields[1]), int(fields[19]))
 
 
-def all_processes() -> Iterator[Entry]:
+def all_processes(is_wanted: Callable[[int], bool] = bool) -> Iterator[Entry]:
     for name in os.listdir("/proc"):
-        entry = entry_of(int(name)) if name.isdecimal() else None
+        entry = entry_of(int(name)) if name.isdecimal() and is_wanted(int(name)) else None
         if entry is not None:
             yield entry
 

@@ -136,12 +136,23 @@ class ProcessTree:
         if self._keeper is None:
             return ()
         children: dict[int, list[Entry]] = {}
-        for entry in all_processes():
+        for entry in all_processes(_may_be_kept):
             children.setdefault(entry.parent, []).append(entry)
         found = list(children.get(self._keeper, ()))
         for entry in found:  # grows as it goes down
             found.extend(children.get(entry.pid, ()))
         return found
+
+
+def _may_be_kept(pid: int) -> bool:
+    """A keeper starts a session, so nothing below it is in ours, or in none like the kernel's threads.
+
+    Asking for the session takes far less time than reading the entry.
+    """
+    try:
+        return os.getsid(pid) not in (0, os.getsid(0))
+    except OSError:
+        return True
 
 
 def send(entry: Entry, number: signal.Signals) -> None:
