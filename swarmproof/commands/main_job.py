@@ -25,7 +25,7 @@ from swarmproof.load.locust_adapter.runtime.logs import redact_logs
 from swarmproof.load.startup.spare_messages import MainCommand
 from swarmproof.supervisor.api.startup import import_quickly
 from swarmproof.targets.runtime.ending import Interrupted
-from swarmproof.targets.runtime.program import run_as_program
+from swarmproof.targets.runtime.program import exiting_without_teardown, run_as_program
 lazy from swarmproof.core.redaction import redact_data
 lazy from swarmproof.load.startup.launch import Launch
 lazy from swarmproof.load.startup.plan_options import key_of
@@ -259,4 +259,5 @@ def _has_agents(address: str) -> bool:
 
 if __name__ == "__main__":
     redact_logs()
-    run_as_program(main, lambda: PLAN_ERRORS)
+    with exiting_without_teardown():
+        run_as_program(main, lambda: PLAN_ERRORS)

@@ -1,8 +1,12 @@
 """The outermost layer of each of our programs: signals, redaction, and errors as messages and exit codes."""
 
+import atexit
+import os
 import sys
+import threading
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 
 lazy from rich.console import Console
 
@@ -52,6 +56,24 @@ def run_as_program(program: Callable[[], None], user_errors: Callable[[], Errors
         sys.exit(EXIT_HARNESS)
     finally:
         flush_or_drop(sys.stdout)
+
+
+@contextmanager
+def exiting_without_teardown() -> Iterator[None]:
+    """End the process at SystemExit without freeing its objects one by one, which takes long after a run.
+
+    It is for a program that has closed its files. Exit handlers run, and threads that are no daemons finish as usual.
+    """
+    try:
+        yield
+    except SystemExit as end:
+        others = [thread for thread in threading.enumerate() if thread is not threading.current_thread()]
+        if not isinstance(end.code, int) or not all(thread.daemon for thread in others):
+            raise
+        atexit._run_exitfuncs()
+        flush_or_drop(sys.stdout)
+        flush_or_drop(sys.stderr)
+        os._exit(end.code)
 
 
 def _run_and_flush(program: Callable[[], None]) -> None:
