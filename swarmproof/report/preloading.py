@@ -5,10 +5,14 @@ The supervisor does that before the load and during the final reads, as the conc
 
 import gc
 from collections.abc import Callable
+from contextlib import suppress
 from importlib import import_module
 from typing import Final
 
 from swarmproof.core.quick_imports import without_collections
+lazy from swarmproof.records.measurements.latency.loader import LatencyLoader
+lazy from swarmproof.records.run_directory import RunDirectory
+lazy from swarmproof.report.pages.html import plotly_script
 
 #: Parts of the conclusion, so that no single import takes long.
 _MODULES: Final = (
@@ -42,3 +46,10 @@ def preload_conclusion(is_idle: Callable[[], bool], *, is_supervised: bool = Tru
             elif is_supervised or name in _TEMPLATES:
                 import_module("swarmproof.report.templating").TEMPLATES.get_template(name)
         gc.freeze()  # later collections, including that at exit, skip all this
+
+
+def preload_inputs(run: RunDirectory, loader: LatencyLoader) -> None:
+    """Read the largest inputs of a small run's report. Call it after the final reads."""
+    loader.preload(run)
+    with suppress(OSError):  # the conclusion reports it
+        plotly_script()

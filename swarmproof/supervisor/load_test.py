@@ -42,7 +42,7 @@ from swarmproof.records.run_directory import (
 )
 from swarmproof.records.step_progress import publishing
 from swarmproof.report.contents import Contents
-from swarmproof.report.preloading import preload_conclusion
+from swarmproof.report.preloading import preload_conclusion, preload_inputs
 from swarmproof.report.text.printer import Printer
 from swarmproof.report.text.progress_bar import progress_bar
 from swarmproof.supervisor.final_metrics import FinalMetrics
@@ -264,6 +264,7 @@ class LoadTest:
     def stop(self) -> None:
         """Stop Locust and the targets, and record how the test ended."""
         self.ask_prometheus()
+        preload_inputs(self._run, self._latency_loader)  # while Locust exits
         self._stop()
         self.note_end()
 

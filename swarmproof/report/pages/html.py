@@ -3,6 +3,7 @@
 plotly.js (4.8 MB) is embedded from the installed package, so the interactive charts need no network.
 """
 
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -79,7 +80,7 @@ def write_html(run: RunDirectory, contents: Contents | None = None) -> Path:
 def page_parts(contents: Contents) -> list[str]:
     """Return the page in parts. Inside the template, plotly.js would be copied five times."""
     before, place, after = _without_plotly(contents).partition(_PLOTLY_PLACE)
-    return [before, _plotlyjs(), after] if place else [before]
+    return [before, plotly_script(), after] if place else [before]
 
 
 def _without_plotly(contents: Contents) -> str:
@@ -164,7 +165,9 @@ def _is_in_races(observation: StoredObservation) -> bool:
     return observation.kind in (*RACE_KINDS.values(), UNTRIED_RACE) and not observation.explained_by
 
 
-def _plotlyjs() -> str:
+@cache
+def plotly_script() -> str:
+    """Return the text of plotly.js."""
     return str(get_plotlyjs())
 
 

@@ -6,6 +6,7 @@ from unittest.mock import Mock
 import pytest
 
 from benchmarks.long_run import generate
+from swarmproof.core.redaction.known import forget, remember_secret
 from swarmproof.records.exports import write_exports
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.latency.loader import LatencyLoader
@@ -52,3 +53,20 @@ def test_each_step_learns_of_damage(run: RunDirectory) -> None:
         assert list(salvaged.damage) == ["latency/worker-1.msgpack"]
     with pytest.raises(RunDirectoryError):
         loader.load(run)
+
+
+@pytest.mark.parametrize(("change", "loads"), [("none", 1), ("file", 2), ("secret", 2)])
+def test_a_preloaded_store_is_used_unless_it_is_out_of_date(run, monkeypatch, change, loads) -> None:
+    load, loader = Mock(wraps=LatencyStore.load), LatencyLoader()
+    monkeypatch.setattr(LatencyStore, "load", load)
+    loader.preload(run)
+    assert load.call_count == 1
+    if change == "file":
+        (run.latency_dir / "worker-1.msgpack").unlink()
+    elif change == "secret":
+        remember_secret("kq7Zr2xW9pLm4Tv8")
+    try:
+        loader.load(run)
+    finally:
+        forget()
+    assert load.call_count == loads
