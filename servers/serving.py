@@ -27,6 +27,7 @@ import gevent.socket
 
 from swarmproof.servers.log_lines import log
 from swarmproof.targets.runtime.lost_output import ignore_write_errors, write_or_drop
+from swarmproof.targets.runtime.own_python import SPARE_FLAG, SPARE_READY, take_job_of_spare
 
 EXIT_OK = 0
 EXIT_CANNOT_SERVE = 3  # shared with the supervisor: the target itself never started
@@ -228,6 +229,9 @@ def raise_descriptor_limit() -> None:
 
 def run(main: Callable[[], int]) -> NoReturn:
     """Raise the descriptor limit, call `main` and exit with its result. CannotServe is printed and exits with 3."""
+    if sys.argv[1:] == [SPARE_FLAG]:
+        os.write(sys.stdout.fileno(), SPARE_READY)
+        take_job_of_spare()
     ignore_write_errors("stdout", "stderr")  # losing its output is no reason for a server to stop
     try:
         raise_descriptor_limit()

@@ -4,7 +4,8 @@
 
     python -P -m swarmproof.commands.main_job ITS-FOLDER LOCUST-ARGUMENT ...
 
-A spare Locust process imports the users and reads the arguments, while this one imports the supervisor.
+A spare Locust process imports the users and reads the arguments, while this one imports the supervisor and starts
+the interpreters of the servers.
 Most imports are lazy, so that they happen once Ctrl-C is handled. None of them may import Locust, whose patches would
 stop the supervisor's threads.
 """
@@ -36,7 +37,7 @@ lazy from swarmproof.records.run_directory import RUNS
 lazy from swarmproof.report.preloading import preload_conclusion
 lazy from swarmproof.report.text.printer import Printer
 lazy from swarmproof.supervisor.api.execution import PLAN_ERRORS
-lazy from swarmproof.supervisor.launcher.spare import CommandReader
+lazy from swarmproof.supervisor.launcher.spare import CommandReader, start_spare_server
 lazy from swarmproof.supervisor.plan.built_in import MAIN_PLAN
 lazy from swarmproof.supervisor.plan.errors import PlanError
 lazy from swarmproof.supervisor.plan.fault_table import SHORTEST_WITH_KILL_S
@@ -133,9 +134,12 @@ def _plan_in(folder: Path) -> Path:
 
 
 def _prepare_supervisor(file: Path, is_idle: Callable[[], bool]) -> None:
-    """Use the wait for the job. Reading a plan for the first time imports its systems and builds its schemas."""
+    """Use the wait for the job. The plan's servers import their modules, although the job may leave some out."""
     with without_collections(), suppress(PlanError):  # a mistake in the command line is reported first
-        parse_plan(read_plan_text(file), str(file), file.parent)
+        for table in parse_plan(read_plan_text(file), str(file), file.parent).target:
+            for module in table.reference_servers():
+                if is_idle():
+                    start_spare_server(module)
     preload_conclusion(is_idle)
 
 

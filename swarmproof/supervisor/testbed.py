@@ -30,6 +30,7 @@ from swarmproof.records.run.run_info import EvidenceBounds, RunInfo
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.text.printer import Printer
 from swarmproof.supervisor.building import build_targets
+from swarmproof.supervisor.launcher.spare import discard_spare_servers, use_spare_server
 from swarmproof.supervisor.plan.outside import assigned_ports
 from swarmproof.supervisor.plan.services import Services
 from swarmproof.supervisor.private_network import ADDRESS_NOTE, PrivateNetwork, enter_if_chosen
@@ -92,7 +93,7 @@ class Testbed(AbstractContextManager["Testbed"]):
         self.last_healed_ns = 0
         self._evidence = EvidenceBounds.from_json(resolved.plan.evidence if resolved else {})
         self._faults: dict[int, FaultRecord] = {}
-        self.guard = Guard()
+        self.guard = Guard(use_spare_server)
         self.deaths: list[tuple[Node, str]] = []
         self._deaths_lock, self._is_starting, self._failed_node = threading.Lock(), False, ""
         # What targets did by themselves, such as replacing a leader: the time (monotonic ns) and a description.
@@ -213,6 +214,8 @@ class Testbed(AbstractContextManager["Testbed"]):
         except BaseException as error:
             self._end_start(error.dead_node if isinstance(error, TargetNotStarted) else "")
             raise
+        finally:
+            discard_spare_servers()
         self._end_start("")
         if self.private is not None:
             self.private.publish(self.targets)

@@ -75,6 +75,10 @@ class TargetTableBase(BaseModel):
         """The target, not started yet. Errors: TargetError."""
         raise PluginError(f"{type(self).__name__} must define build(context)")
 
+    def reference_servers(self) -> list[str]:
+        """The module of each reference server that its target starts. The main job imports them early."""
+        return []
+
     def templates(self) -> list[tuple[str, str]]:
         """(key, text) for each text that may contain references. Its target replaces them in `resolve`."""
         return []

@@ -81,7 +81,7 @@ def test_a_command_without_a_test_starts_no_run(checkout, arguments, code, text)
 
 @pytest.mark.extended
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL])
-@pytest.mark.parametrize("processes", [1, 8], ids=["with the spare", "with servers"])
+@pytest.mark.parametrize("processes", [1, 8, 25], ids=["with the spare", "with spare servers", "with the watchdog"])
 def test_a_signal_during_the_start_leaves_no_process(checkout, number, processes):
     """`RealRun` looks for those that are left."""
     with RealRun(checkout) as run:

@@ -33,7 +33,7 @@ from swarmproof.load.startup.jobs import (
 )
 from swarmproof.load.startup.script_output import marking_script_output
 from swarmproof.load.startup.settings import ERROR_PREFIX, USER_SCRIPT, Settings, install
-from swarmproof.load.startup.spare_messages import SPARE_FLAG
+from swarmproof.targets.runtime.own_python import SPARE_FLAG
 lazy from swarmproof.load.process.preparation.inspection import inspect_and_exit
 lazy from swarmproof.load.process.preparation.spare import wait_as_spare
 

@@ -6,7 +6,6 @@ with whatever Locust printed, `ANSWER_MARK` and a line with an `Answer`. The res
 
 from typing import Any, Final, NamedTuple
 
-SPARE_FLAG: Final = "--swarmproof-spare"
 ANSWER_MARK: Final = b"\0answer "
 
 

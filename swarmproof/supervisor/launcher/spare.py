@@ -1,7 +1,8 @@
-"""A spare Locust process, which imports Locust on another core while the supervisor imports its own modules.
+"""Spare processes, which import their modules before it is known what they will do.
 
-It starts before the plan is known. So the load uses it only if a new process would have the same surroundings, and
-otherwise it is discarded. That of the main job also imports the users, and reads the command line with their options.
+A spare Locust process imports Locust on another core while the supervisor imports its own modules. That of the main
+job also imports the users, and reads the command line with their options. Meanwhile, spare servers import theirs.
+A spare is used only if a new process would have the same surroundings, and is otherwise discarded.
 
 This module is imported first and must stay light.
 """
@@ -13,25 +14,39 @@ import os
 import select
 import subprocess
 import sys
+import threading
 from collections.abc import Mapping, Sequence
-from typing import IO, Any, NamedTuple
+from typing import IO, Any, Final, NamedTuple
 
-from swarmproof.load.startup.spare_messages import ANSWER_MARK, SPARE_FLAG, Answer, MainCommand
+from swarmproof.load.startup.spare_messages import ANSWER_MARK, Answer, MainCommand
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.guard import HAS_KEEPERS, Guard, start_under_keeper
-from swarmproof.targets.runtime.own_python import own_environment, own_program
+from swarmproof.targets.runtime.own_python import SPARE_FLAG, SPARE_READY, own_environment, own_program
 from swarmproof.targets.runtime.tree import ProcessTree
+lazy from swarmproof.targets.runtime.process import node_variables
+
+#: A spare server whose imports take longer is replaced by a new process, which has the usual deadline.
+_IMPORTS_WITHIN_S: Final = 30.0
 
 
 class _Spare(NamedTuple):
     tree: ProcessTree
-    pipe: IO[bytes]
     inherited: object
     #: Whether it has imported the users of the main job, and with them the extension.
     has_users: bool
 
 
+class _SpareServer(NamedTuple):
+    tree: ProcessTree
+    #: Its command, without arguments.
+    program: list[str]
+    env: Mapping[str, str]
+    inherited: object
+
+
 _spares: list[_Spare] = []
+_servers: list[_SpareServer] = []
+_servers_lock: Final = threading.Lock()
 
 
 def _inherited() -> object:
@@ -56,7 +71,7 @@ def _start(command: MainCommand | None) -> ProcessTree:
     tree = start_under_keeper(program, stdin=subprocess.PIPE, stdout=output, env=env)
     pipe = tree.root.stdin
     assert pipe is not None
-    _spares.append(_Spare(tree, pipe, inherited, has_users=bool(command)))
+    _spares.append(_Spare(tree, inherited, has_users=bool(command)))
     atexit.register(discard_spare)  # the command may fail before the load
     pipe.write(json.dumps(command).encode() + b"\n")
     pipe.flush()
@@ -95,11 +110,61 @@ class CommandReader:
 def discard_spare() -> None:
     """End the spare, if there is one."""
     while _spares:
-        spare = _spares.pop()
+        _discard(_spares.pop().tree)
+
+
+def _discard(tree: ProcessTree) -> None:
+    for pipe in filter(None, (tree.root.stdin, tree.root.stdout)):
         with contextlib.suppress(OSError):
-            spare.pipe.close()
-        spare.tree.end()
-        spare.tree.wait()
+            pipe.close()
+    tree.end()
+    tree.wait()
+
+
+def _send_job(tree: ProcessTree, command: Sequence[str], env: Mapping[str, str], output: IO[bytes]) -> None:
+    """Raises OSError if the spare has died."""
+    assert tree.root.stdin is not None
+    with tree.root.stdin as pipe:
+        pipe.write(json.dumps([command[len(own_program("")) :], env, os.path.abspath(output.name)]).encode())
+
+
+def start_spare_server(module: str) -> None:
+    """Start the interpreter of a reference server. Call it from the main thread: the server dies with that."""
+    if not HAS_KEEPERS:
+        return
+    program, env = own_program(module), {**os.environ, **own_environment(), **node_variables()}
+    atexit.register(discard_spare_servers)  # the command may fail before the servers start
+    with contextlib.suppress(OSError):  # the start of its target reports that
+        tree = start_under_keeper([*program, SPARE_FLAG], stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=env)
+        _servers.append(_SpareServer(tree, program, env, _inherited()))
+
+
+def use_spare_server(command: Sequence[str], env: Mapping[str, str], output: IO[bytes]) -> ProcessTree | None:
+    """Let a spare server run this command, if one fits. Any thread may call it.
+
+    One that has printed anything during its imports is discarded: a new process writes that into the log.
+    """
+    with _servers_lock:
+        wanted = (list(command[: len(own_program(""))]), env)
+        server = next((one for one in _servers if (one.program, one.env) == wanted), None)
+        if server is None or server.inherited != _inherited():
+            return None
+        _servers.remove(server)
+    assert server.tree.root.stdout is not None
+    with contextlib.suppress(OSError), server.tree.root.stdout as printed:
+        has_printed = select.select([printed], [], [], _IMPORTS_WITHIN_S)[0]
+        if has_printed and os.read(printed.fileno(), len(SPARE_READY)) == SPARE_READY:
+            _send_job(server.tree, command, {}, output)
+            return server.tree
+    _discard(server.tree)
+    return None
+
+
+def discard_spare_servers() -> None:
+    """End the spare servers that no target has used."""
+    with _servers_lock:
+        while _servers:
+            _discard(_servers.pop().tree)
 
 
 class SpareFirst:
@@ -117,11 +182,8 @@ class SpareFirst:
         """As `Guard.spawn`, for a command of `own_program` whose variables do not affect the import of Locust."""
         with contextlib.suppress(OSError):  # the spare may have died
             if _spares and self._can_use(_spares[0]):
-                tree, pipe = _spares[0].tree, _spares[0].pipe
-                arguments = command[len(own_program("")) :]
-                with pipe:
-                    pipe.write(json.dumps([arguments, env, os.path.abspath(output.name)]).encode())
-                self._guard.adopt(tree)
+                _send_job(_spares[0].tree, command, env, output)
+                self._guard.adopt(_spares[0].tree)
                 return _spares.pop().tree
         discard_spare()
         return self._guard.spawn(command, output=output, env=env, **more)

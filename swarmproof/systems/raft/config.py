@@ -12,6 +12,7 @@ from swarmproof.targets.network.link_names import CLIENTS
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.stores.systems import IN_FLIGHT, LEADER, PEER_FRAMES, PEER_LINKS
 from swarmproof.targets.tables import QuorumTable
+lazy from swarmproof.systems.raft.target import MODULE
 
 
 class RaftTable(QuorumTable):
@@ -33,6 +34,9 @@ class RaftTable(QuorumTable):
     @property
     def capabilities(self) -> Set[str]:
         return {LEADER, PEER_LINKS, PEER_FRAMES, IN_FLIGHT} if self.attach else super().capabilities
+
+    def reference_servers(self) -> list[str]:
+        return [] if self.attach else [MODULE] * self.nodes
 
     def build(self, context: Context, **options: Any) -> Target:
         if self.attach is None:

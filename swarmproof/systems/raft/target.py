@@ -11,6 +11,7 @@ from swarmproof.targets.cluster import ClusterMember, ClusterTarget
 from swarmproof.targets.runtime.own_python import own_environment, own_program
 from swarmproof.targets.runtime.sockets.ports import free_ports
 
+MODULE = "swarmproof.servers.raft"
 STARTUP_LINE = re.compile(r"^raft listening on (\S+):(\d+)", re.MULTILINE)
 SECRET_BYTES = 32
 
@@ -52,7 +53,7 @@ class RaftTarget(ClusterTarget):
         cluster = ["--clients", _addresses(self._advertised), "--cluster-id", f"{self.name}-{secrets.token_hex(4)}"]
         ways = self._ways(names, peer_ports, framed=True)
         for name, node, port, peer_port in zip(names, ids, ports, peer_ports, strict=True):
-            command = own_program("swarmproof.servers.raft", "--id", str(node), "--host", LOOPBACK)
+            command = own_program(MODULE, "--id", str(node), "--host", LOOPBACK)
             command += ["--port", str(port), "--peer-port", str(peer_port)]
             command += ["--peers", _addresses(ways[node - 1].values()), *cluster]
             command += ["--data-dir", str(self.around.nodes_dir / name / "data")]

@@ -8,7 +8,7 @@ from pydantic import Field, model_validator
 
 from swarmproof.protocols.host import parse_host
 from swarmproof.systems.reference.attached import AttachedServer
-from swarmproof.systems.reference.target import ServerTarget
+from swarmproof.systems.reference.target import ServerTarget, module_of
 from swarmproof.targets.base import Context, Target
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.tables import PathText, Port, TargetTableBase
@@ -37,6 +37,9 @@ class ServerTable(TargetTableBase):
     @property
     def capabilities(self) -> Set[str]:
         return frozenset() if self.attach else super().capabilities
+
+    def reference_servers(self) -> list[str]:
+        return [] if self.attach else [module_of(self.kind)]
 
     def build(self, context: Context) -> Target:
         if self.attach is not None:

@@ -40,6 +40,10 @@ SCHEMES: Mapping[str, str] = {
 }
 
 
+def module_of(kind: str) -> str:
+    return f"swarmproof.servers.{kind}"
+
+
 class ServerMember(Member):
     """One reference server process on one port, the same one at each start."""
 
@@ -47,7 +51,7 @@ class ServerMember(Member):
         self.name = name
         self.port = port
         self._startup_line = re.compile(rf"^{kind} listening on (\S+):(\d+)", re.MULTILINE)
-        command = own_program(f"swarmproof.servers.{kind}", "--host", LOOPBACK, "--port", str(port), *arguments)
+        command = own_program(module_of(kind), "--host", LOOPBACK, "--port", str(port), *arguments)
         self.process = around.member_node(name, command, env=own_environment())
 
     def start(self, timeout_s: float = READY_WITHIN_S) -> None:

@@ -37,6 +37,8 @@ GONE_WITHIN_S = 2.0  # SIGKILL takes milliseconds; a process in an uninterruptib
 HAS_KEEPERS = sys.platform.startswith("linux")
 
 _Job = tuple[Callable[[], ProcessTree], "Future[ProcessTree]"]
+#: Gives a command, its whole environment and its output to a process that is waiting for them, if there is one.
+type Spares = Callable[[Sequence[str], Mapping[str, str], IO[bytes]], ProcessTree | None]
 
 
 def needs_privileges(command: str) -> bool:
@@ -69,7 +71,8 @@ def start_under_keeper(
 class Guard:
     """Starts processes that die with this one, however it dies. Use it as a context manager."""
 
-    def __init__(self) -> None:
+    def __init__(self, spares: Spares | None = None) -> None:
+        self._spares = spares
         self._jobs: queue.SimpleQueue[_Job | None] = queue.SimpleQueue()
         self._lock = threading.Lock()
         self._trees: set[ProcessTree] = set()
@@ -116,6 +119,16 @@ class Guard:
         inherited = {name: value for name, value in os.environ.items() if name not in withheld}
         environment = inherited | added if added or withheld else None
         whose = account.pw_name if account else ""
+        is_plain = not (cwd or account or leaves) and stdin == subprocess.DEVNULL and within is contextlib.nullcontext
+        if (
+            self._spares
+            and is_plain
+            and self.starts_plainly
+            and not isinstance(output, int)
+            and (spare := self._spares(command, inherited | added, output))
+        ):
+            self.adopt(spare)
+            return spare
 
         def start() -> ProcessTree:
             options: dict[str, Any] = {"stdin": stdin, "stdout": output, "env": environment, "cwd": cwd}

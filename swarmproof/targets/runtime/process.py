@@ -82,6 +82,11 @@ def _describe_attempt(probe: FailedProbe) -> str:
     return f"the last attempt got: {probe.outcome}" + (f" ({reply!r})" if reply else "")
 
 
+def node_variables() -> dict[str, str]:
+    """A fault that sends SIGHUP must work under `nohup` too. No terminal's hangup reaches a node's session."""
+    return {RESET_HANGUP_VARIABLE: "1"} if is_hangup_ignored() else {}
+
+
 class LocalRuntime:
     """Runs nodes as child processes on this machine."""
 
@@ -90,9 +95,8 @@ class LocalRuntime:
         self._within = within
 
     def create(self, spec: NodeSpec) -> Node:
-        if is_hangup_ignored():
-            # A fault that sends SIGHUP must work under `nohup` too. No terminal's hangup reaches the node's session.
-            spec = spec._replace(env={**(spec.env or {}), RESET_HANGUP_VARIABLE: "1"})
+        if variables := node_variables():
+            spec = spec._replace(env={**(spec.env or {}), **variables})
         return ChildProcess(**spec._asdict(), guard=self._guard, within=self._within)
 
 
@@ -228,7 +232,7 @@ class ChildProcess:
             self._exited = threading.Event()
             self._end_is_wanted = self._paused = False
             self.starts += 1
-            self.started_ns = time.monotonic_ns()
+            self.started_ns = tree.started_ns
             self._waiter = threading.Thread(
                 target=self._wait_for_death, args=(tree, self._exited), name=f"wait-{self.name}", daemon=True
             )

@@ -28,6 +28,7 @@ class ProcessTree:
         """`root` is the program itself when there is no `keeper`."""
         self.root = root
         self.pid = pid or root.pid
+        self.started_ns = time.monotonic_ns()
         self._keeper = keeper
         self._may_drain = False
         entry = entry_of(root.pid)

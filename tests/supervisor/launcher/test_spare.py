@@ -1,10 +1,18 @@
-"""The Locust process that starts before the plan is known runs the load only where a new one would be the same."""
+"""A process that starts before its job is known is used only where a new one would be the same."""
 
 import os
+import re
 from pathlib import Path
 
+import psutil
 import pytest
 
+from swarmproof.supervisor.launcher.spare import discard_spare_servers, start_spare_server, use_spare_server
+from swarmproof.targets.runtime.guard import HAS_KEEPERS, Guard
+from swarmproof.targets.runtime.node import NodeSpec
+from swarmproof.targets.runtime.own_python import SPARE_FLAG, own_environment, own_program
+from swarmproof.targets.runtime.process import LocalRuntime
+from swarmproof.targets.runtime.sockets.loopback import accepts
 from tests.support.programs import swarmproof
 
 SCRIPT = """
@@ -36,3 +44,37 @@ def test_the_spare_is_used_unless_the_plan_sets_variables(tmp_path: Path, keys: 
 @pytest.mark.extended
 def test_a_refused_plan_leaves_no_spare(tmp_path: Path) -> None:
     assert swarmproof("run", "missing.toml", directory=tmp_path).returncode == 3
+
+
+@pytest.fixture
+def start_node(tmp_path):
+    if not HAS_KEEPERS:
+        pytest.skip("spare servers need Linux")
+
+    def start(module, **env):
+        spec = NodeSpec("server", own_program(module, "--port", "0"), tmp_path, env=own_environment() | env)
+        (node := LocalRuntime(guard).create(spec)).start()
+        return node
+
+    with Guard(use_spare_server) as guard:
+        yield start
+        discard_spare_servers()
+
+
+@pytest.mark.parametrize(("env", "is_used"), [({}, True), ({"COLOUR": "blue"}, False)])
+def test_a_spare_server_is_used_unless_its_node_has_other_variables(start_node, env, is_used):
+    before = set(psutil.Process().children())
+    start_spare_server("swarmproof.servers.envelope")
+    (keeper,) = set(psutil.Process().children()) - before
+    node = start_node("swarmproof.servers.envelope", **env)
+    port = node.wait_for_line(re.compile(r"^envelope listening on \S+:(\d+)\n", re.MULTILINE), 60)[1]
+    discard_spare_servers()
+    assert accepts("127.0.0.1", int(port))
+    assert (SPARE_FLAG in psutil.Process(node.pid).cmdline(), keeper.is_running()) == (is_used, is_used)
+
+
+def test_an_error_in_the_imports_of_a_spare_server_reaches_the_log(start_node):
+    start_spare_server("swarmproof.servers.missing")
+    node = start_node("swarmproof.servers.missing")
+    node.wait_for_exit(60)
+    assert "No module named swarmproof.servers.missing" in node.log_path.read_text()

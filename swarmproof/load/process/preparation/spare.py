@@ -15,6 +15,7 @@ from swarmproof.core.redaction import remember_process
 from swarmproof.load.locust_adapter.startup import import_locust_quickly
 from swarmproof.load.startup.spare_messages import ANSWER_MARK, Answer, MainCommand
 from swarmproof.load.startup.used_files import SCENARIOS_PACKAGE
+from swarmproof.targets.runtime.own_python import take_job_of_spare
 lazy from swarmproof.load.control.pauses import prepare_worker
 lazy from swarmproof.load.process.preparation.main_command import read_main_command
 
@@ -38,13 +39,7 @@ def wait_as_spare() -> None:
         sys.stdout.flush()
         if answer.job is not None:
             prepare_worker()  # while the servers start
-    if not (message := sys.stdin.buffer.read()):
-        sys.exit()
-    sys.argv[1:], variables, log = json.loads(message)
-    os.environ.update(variables)
-    with open(os.devnull, "rb") as nothing, open(log, "ab") as output:
-        for source, descriptor in ((nothing, 0), (output, 1), (output, 2)):
-            os.dup2(source.fileno(), descriptor)
+    take_job_of_spare()
     if command:
         remember_process()  # the extension was attached before the supervisor had passed on its secrets
 
