@@ -33,8 +33,11 @@ PROGRAMS = {
     ),
     SUPERVISOR: (1, {"locust", "gevent", "typer", "swarmproof.client", "swarmproof.supervisor.dry_run"}),
     LOAD: (1, {"pydantic", "rich", "swarmproof.supervisor", "swarmproof.report", "swarmproof.judge.judging"}),
-    "swarmproof.servers.raft": (3, {"prometheus_client", "http", "ssl", "swarmproof.core.redaction"}),
-    "swarmproof.servers.envelope": (1, {"prometheus_client", "http", "ssl", "swarmproof.servers.workers"}),
+    "swarmproof.servers.raft": (3, {"subprocess", "prometheus_client", "http", "ssl", "swarmproof.core.redaction"}),
+    "swarmproof.servers.envelope": (
+        1,
+        {"subprocess", "prometheus_client", "http", "ssl", "swarmproof.servers.workers"},
+    ),
     "swarmproof.servers.f00d": (1, {"prometheus_client", "swarmproof.servers.workers"}),
     "swarmproof.servers.websocket_echo": (1, {"prometheus_client", "gevent.pywsgi", "swarmproof.servers.workers"}),
     "swarmproof.servers.websocket_rpc": (1, {"prometheus_client", "gevent.pywsgi", "swarmproof.servers.workers"}),

@@ -6,12 +6,12 @@ import os
 import posix
 import shlex
 import signal
-import subprocess
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from types import FrameType
 from typing import Any, Final
+lazy import subprocess
 
 IS_UNIX: bool = True
 #: The signal that ends a process at once, and the one that it gets when its terminal is closed.
