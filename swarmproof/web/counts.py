@@ -8,6 +8,7 @@ from flask import g
 from locust import runners
 
 from swarmproof.core.listing import name_some
+from swarmproof.report.names import short_name
 from swarmproof.report.numbers import some
 from swarmproof.web.live_run import LiveRun
 
@@ -72,8 +73,20 @@ def _warm_up_end(live: LiveRun) -> str:
 
 def notes(live: LiveRun) -> dict[str, str]:
     """Return, by their subject, the sentences that both pages show with their figures. An ordinary test has none."""
-    texts = {"workers": _workers_note(live), "reset": live.reset_note}
+    texts = {"workers": _workers_note(live), "reset": live.reset_note, "unanswered": _unanswered_note(live)}
     return {subject: f"{text}." for subject, text in texts.items() if text}
+
+
+def _unanswered_note(live: LiveRun) -> str:
+    """Locust knows only successes and failures, and such a request is neither."""
+    if not (waiting := live.store.measured().unanswered()):
+        return ""
+    total = some(sum(number for number, _ in waiting.values()), "request")
+    names = name_some([f"{number} × {short_name(name)}" for name, (number, _) in waiting.items()])
+    return (
+        f"Locust's tables omit {total} that had no reply yet when the users were stopped ({names}), "
+        "which the percentiles, the live page and the report count as unknown"
+    )
 
 
 def _workers_note(live: LiveRun) -> str:

@@ -45,7 +45,7 @@ function tiles() {
   shown.forEach(([, value], place) => setText(box.children[place].lastChild, value));
   const leaders = data.clusters.map(({ leader }) => leader ? `${leader.name}, term ${leader.term}` : "none").join("; ");
   setText($("setting"), [data.period, data.offered && `Offered: ${data.offered}`, leaders && `Leader: ${leaders}`].filter(Boolean).join(" · "));
-  for (const kind of ["workers", "reset"]) {
+  for (const kind of ["workers", "reset", "unanswered"]) {
     $(`${kind}-note`).hidden = !data.notes[kind];
     setText($(`${kind}-note`), data.notes[kind] ?? "");
   }

@@ -50,6 +50,8 @@ class Series(NamedTuple):
     redirected: Mapping[int, int] = {}
     #: Whether a user that was listening missed these pushes at some time.
     was_overdue: bool = False
+    #: The unknown requests that did not end, but were still waiting when their users were stopped.
+    unanswered: Mapping[int, int] = {}
 
     def outcomes(self, stretches: Iterable[Stretch]) -> Outcomes:
         return Outcomes.total(_within(self.seconds, stretches))
@@ -83,6 +85,7 @@ class Sample:
     redirected: int
     #: The successes that were in flight at a heal, and so are not in `inner`.
     outlasting: int
+    unanswered: int
 
     @property
     def ok_per_s(self) -> float:
@@ -155,6 +158,7 @@ class Phases:
             times[0].max_us,
             redirected,
             outlasting,
+            sum(_within(series.unanswered, stretches)),
         )
 
     def _failures_after_heals(self, series: Series, longest_us: int) -> int:

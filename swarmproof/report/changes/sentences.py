@@ -7,7 +7,7 @@ from swarmproof.judge.limit_language.limits import BEFORE, DURING
 from swarmproof.report.changes.cells import number_text, share_text, time_text
 from swarmproof.report.changes.detection import Change, Measure
 from swarmproof.report.changes.subjects import Kind
-from swarmproof.report.changes.table import ChangeTable, Row
+from swarmproof.report.changes.table import ChangeTable, Figures, Row
 from swarmproof.report.numbers import count, some
 
 _TIMES: Final = (Measure.MEDIAN, Measure.WAITS)
@@ -70,8 +70,17 @@ def _described(row: Row, change: Change, fault: str, has_end: bool) -> str:
 
 
 def _failures(row: Row, fault: str, has_end: bool) -> str:
-    """A request counts for the phase in which it ended, so the timeouts of a fault may all come after it."""
+    """An unanswered request might still have succeeded, so it is named for what it is."""
     phases = {phase: figures for phase, figures in row.phases.items() if phase != BEFORE and figures.errors}
+    unanswered = sum(figures.unanswered for figures in phases.values())
+    stopped = f"{some(unanswered, 'request')} that had no reply yet when the users were stopped"
+    if unanswered == sum(figures.errors for figures in phases.values()):
+        return f"had {stopped}"
+    return _ended_failures(row, phases, fault, has_end) + f", counting {stopped}" * bool(unanswered)
+
+
+def _ended_failures(row: Row, phases: dict[str, Figures], fault: str, has_end: bool) -> str:
+    """A request counts for the phase in which it ended, so the timeouts of a fault may all come after it."""
     (phase, first), *others = phases.items()
     verb = "did not succeed" if any(figures.unknown for figures in phases.values()) else "failed"
     if not has_end:  # its outage lies in both phases, so their shares would suggest one that lasts

@@ -80,13 +80,18 @@ def _events(metrics: MetricStore, name: str) -> Series:
 def series_of(store: LatencyStore, names: Sequence[str]) -> Series:
     """Return the record of these request names together."""
     parts: dict[int, list[Outcomes]] = defaultdict(list)
+    unanswered = Counter[int]()
     for name in names:
         for at_s, _, (ok, failed, unknown, _) in store.counts_by_second(name):
             parts[at_s].append(Outcomes(ok, failed, unknown))
+            if unknown:
+                unanswered[at_s] += store.abandoned_in(name, at_s)
         for burst in store.bursts(name) if store.without_response[name] else ():
             if burst.ending == Ending.NO_RESPONSE:  # no success, whatever the script called it
                 second = parts[int(burst.last_ended_s)]
                 moved = min(int(burst.requests), Outcomes.total(second).ok)  # a worker's seconds are rounded
                 second.append(Outcomes(-moved, 0, moved))
     seconds = {at_s: Outcomes.total(found) for at_s, found in interruptible(parts.items())}
-    return Series(seconds, lambda first, stop: merge([store.waited(name, first, stop) for name in names]))
+    return Series(
+        seconds, lambda first, stop: merge([store.waited(name, first, stop) for name in names]), unanswered=unanswered
+    )

@@ -42,6 +42,8 @@ class Figures:
     max_us: float | None
     #: The replies that led to another page than the same user's earlier ones.
     redirected: int
+    #: Those of `unknown` that were still waiting when their users were stopped.
+    unanswered: int
 
     @classmethod
     def of(cls, sample: Sample) -> Figures:
@@ -49,9 +51,8 @@ class Figures:
         # Earlier releases stored 0 for an event without a time.
         times_us = sample.percentile_us(50) or None, sample.percentile_us(99) or None, longest_us or None
         share = sample.worst_counts.share
-        return cls(
-            sum(outcomes), outcomes.failed, outcomes.unknown, share, sample.ok_per_s, *times_us, sample.redirected
-        )
+        counts = sum(outcomes), outcomes.failed, outcomes.unknown
+        return cls(*counts, share, sample.ok_per_s, *times_us, sample.redirected, sample.unanswered)
 
     @property
     def errors(self) -> int:

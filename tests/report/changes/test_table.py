@@ -20,7 +20,7 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.service.interruptions import Interruption, InterruptionEnd, InterruptionKind
 from swarmproof.report.changes.cells import grid_of
 from swarmproof.report.changes.detection import Measure
-from swarmproof.report.changes.sentences import most_slowed
+from swarmproof.report.changes.sentences import changes_text, most_slowed
 from swarmproof.report.changes.subjects import Kind
 from swarmproof.report.contents import Contents
 from swarmproof.report.markdown import run_markdown
@@ -219,3 +219,16 @@ def test_the_page_has_no_percentile_of_too_few_requests(faults):
     assert set(re.findall(r"\b(p\d[\d.]*\d)(?:<| \d)", text)) == {"p50", "p90", "p95"}
     assert set(json.loads(data)["series"]["GET /"]["p99"]) == {None}
     assert 'id="service-times"' not in text
+
+
+@pytest.mark.parametrize("outcome", [OK, FAILED])
+def test_requests_that_a_stop_cut_off_are_not_said_to_have_failed(outcome):
+    contents = run_of(steady("kv cas", 0.002, None, outcome, every_s=0.05, until_s=15.6), faults=((15.4, None),))
+    recorder = LatencyRecorder()
+    for _ in range(20):
+        recorder.cancelled("kv cas", ZERO + 15_600_000_000, ZERO + 15_600_000_000, ZERO + 15_900_000_000)
+    contents.latency.add(recorder.take())
+    during = contents.changes.rows[0].phases["during"]
+    assert (during.unknown, during.unanswered, bool(during.failed)) == (20, 20, outcome == FAILED)
+    text = changes_text(contents.changes, 1)
+    assert ("20 requests that had no reply" in text, "did not succeed" in text) == (True, outcome == FAILED)
