@@ -20,6 +20,7 @@ from swarmproof.judge.limit_language.limits import Limit, Stretch, ThresholdErro
 from swarmproof.judge.limit_language.selectors import expanded
 from swarmproof.judge.limit_language.stages import in_stage_so_far, staged_selector
 from swarmproof.judge.verdict import INVALID, MISSED, UNKNOWN, VALID, grouped
+from swarmproof.records.histories.operations import has_user_operations
 from swarmproof.records.measurements.latency import OK
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.measurements.violations import INFORMATIONAL
@@ -134,7 +135,9 @@ def _checks_so_far(live: LiveRun) -> Iterator[tuple[str, str, str]]:
         of = f" ({planned} planned)" if planned else ""
         yield "faults", SO_FAR, f"{seen} of {len(faults)} faults took effect{of}"
     yield from _thresholds(live)
-    yield "durability", LATER, "every acknowledged write is verified when the run is over"
+    if live.run is None or not has_user_operations(live.run):
+        return
+    yield "durability", LATER, "acknowledged writes are checked after the run"
     claim = claim_in(live.info().claims)
     by = "" if claim == LINEARIZABLE else f", against the plan's consistency model: {claim}"
     yield "linearizability", LATER, f"the history is checked after the run{by}"

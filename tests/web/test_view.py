@@ -8,6 +8,7 @@ import pytest
 from locust.stats import StatsError
 
 from swarmproof.judge.limit_language.limits import split_limits
+from swarmproof.records.histories.operations import OperationLog
 from swarmproof.records.measurements.histogram import NO_TIMES
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
 from swarmproof.records.measurements.violations import LATE, PAYLOAD, ViolationLog
@@ -154,9 +155,34 @@ def test_a_verdict_that_is_half_there_is_no_mistake(run: RunDirectory, text: str
     assert view(live, time.monotonic_ns())["standing"]["summary"] is not None
 
 
+@pytest.mark.parametrize(("writer", "is_announced"), [("worker", True), ("supervisor", False), (None, False)])
+def test_checks_of_a_history_are_announced_only_if_users_record_one(run, writer, is_announced):
+    start = time.monotonic_ns()
+    (run.operations_dir / "starting.msgpack").touch()
+    OperationLog(run.operations_dir / "idle.msgpack", "idle").close()
+    if writer:
+        with closing(OperationLog(run.operations_dir / f"{writer}.msgpack", writer)) as log:
+            log.invoke(1, "put", "key", "value")
+    live = LiveRun(extension_of(run, "running", start_ns=start, store=recorded(start, 1)))
+    names = {name for name, _, _ in standing(live).checks}
+    assert ("durability" in names, "linearizability" in names) == (is_announced, is_announced)
+
+
+@pytest.mark.parametrize(("waited_s", "notes"), [(0.3, ["unanswered"]), (0.001, [])])
+def test_the_pages_name_the_unanswered_requests_that_locusts_tables_omit(run, waited_s, notes):
+    start, recorder = time.monotonic_ns(), LatencyRecorder()
+    store = recorded(start, 1)
+    recorder.cancelled("kv put", start, start, start + int(waited_s * SECOND))
+    store.add(recorder.take())
+    shown = view(LiveRun(extension_of(run, "stopped", start_ns=start, store=store)), start + SECOND)
+    assert (list(shown["notes"]), store.summary().count) == (notes, 10 + len(notes))
+
+
 def test_the_plans_claim_and_a_loss_in_the_stores_words_are_told(run: RunDirectory) -> None:
     start = time.monotonic_ns()
     run.write_json("run.json", {"claims": "no lost writes"})
+    with closing(OperationLog(run.operations_dir / "worker.msgpack", "worker")) as log:
+        log.invoke(1, "put", "key", "value")
     live = LiveRun(extension_of(run, "running", start_ns=start, store=recorded(start, 1)))
     told = {name: because for name, _, because in standing(live).checks}
     assert told["linearizability"].endswith("no lost writes")

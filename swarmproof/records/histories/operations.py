@@ -15,11 +15,13 @@ The export format is JSON lines (shared with other tools): see jsonl.py.
 
 import time
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
 from swarmproof.core.units import NS_PER_US
+from swarmproof.core.yielding import interruptible
 from swarmproof.records.clocks import read_clocks
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.storage.salvage import files_in, salvaging
@@ -168,6 +170,15 @@ def read_operations(source: RunDirectory | Path) -> Iterator[Operation]:
                 operation.call_ns -= offset_ns
                 operation.return_ns = None if operation.return_ns is None else operation.return_ns - offset_ns
             yield operation
+
+
+def has_user_operations(run: RunDirectory) -> bool:
+    """Whether a load process has recorded an operation so far. It reads only the start of each file."""
+    for path in interruptible(files_in(run, run.operations_dir, "*.msgpack")):
+        with suppress(HistoryError, OSError), read_stream(path, MAGIC, FORMAT_VERSION) as stream:
+            if path.stem != "supervisor" and next(iter(stream[1]), None):
+                return True
+    return False
 
 
 def user_operations(source: RunDirectory | Path) -> Iterator[Operation]:
