@@ -15,6 +15,7 @@ from swarmproof.records.measurements.evidence import KINDS_KEPT, Evidence
 from swarmproof.records.measurements.latency import FAILED
 from swarmproof.records.run.faults import append_fault
 from swarmproof.records.run.load_info import LOST_WORKERS_TOLERANCE
+from swarmproof.records.run.load_kinds import RESENT_REQUEST
 from swarmproof.records.run.observations import Observation, append_observation
 from swarmproof.report.result import result_of
 from swarmproof.report.stored_verdict import StoredVerdict
@@ -169,3 +170,17 @@ def test_the_absence_of_a_pod_is_shown_until_the_load_ends(tmp_path, from_s, to_
     append_observation(run, Observation("removed pod", "db", "db is gone", NOW + from_s * S, NOW + to_s * S))
     (ruling,) = judge(run).check("services").rulings
     assert (ruling.effect, ruling.from_s, ruling.to_s) == ("unknown", from_s, shown_s)
+
+
+@pytest.mark.parametrize("is_flushed", [False, True])
+@pytest.mark.parametrize("causes", [("reset", "reset"), ("reset", "refused", "reset")])
+def test_resends_are_given_a_cause_only_if_all_have_it(causes, is_flushed):
+    process, whole = Evidence(), Evidence()
+    for cause in causes:
+        process.observe(RESENT_REQUEST, "toggle", f"toggle was sent again after {cause}")
+        if is_flushed:
+            whole.add(process.take())
+    whole.add(process.take())
+    (text,) = {observation.text for observation in whole.observations()}
+    assert ("reset" in text, "refused" in text) == (len(set(causes)) == 1, False)
+    assert whole.seconds_observed(RESENT_REQUEST).total() == len(causes)

@@ -30,6 +30,7 @@ from swarmproof.records.measurements.generator_stalls import Lateness, Stalls
 from swarmproof.records.measurements.load_account import LoadAccount
 from swarmproof.records.measurements.roles import Role, is_connection_attempt, is_http, role_by_name
 from swarmproof.records.measurements.stream_waits import StreamWaits
+from swarmproof.records.run.load_kinds import RESENT_REQUEST
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.second_counts import add_counts
 from swarmproof.records.service.control_counts import CountsByProcess
@@ -40,6 +41,8 @@ from swarmproof.records.service.redirect_counts import StepCounts
 from swarmproof.records.service.reply_gaps import ReplyGaps
 from swarmproof.records.service.routes import Redirects
 
+#: One text stands for all observations of a kind and subject. These replace a text that gives the cause of only some.
+_IF_TEXTS_DIFFER: Final = {RESENT_REQUEST: "{} was sent again after attempts that failed in different ways"}
 _ROLES: Final = tuple(Role)
 _BY_OPERATION_AND_SECOND: Final = (
     "overloads",
@@ -193,7 +196,10 @@ class Evidence:
             if (kind, subject) not in self.observed and len(self.observed) >= KINDS_KEPT:
                 subject, text = OTHERS, f"there were more observations of the kind {kind!r}"
             self.observed.setdefault((kind, subject), (redact(text)[:TEXT_KEPT], Counter()))
-        return self.observed[kind, subject][1]
+        kept, seconds = self.observed[kind, subject]
+        if kind in _IF_TEXTS_DIFFER and kept not in (text, general := _IF_TEXTS_DIFFER[kind].format(subject)):
+            self.observed[kind, subject] = kept if kept == redact(text)[:TEXT_KEPT] else general, seconds
+        return seconds
 
     def observations(self) -> Iterator[Observation]:
         """Return one observation for each second in which `observe` was called with a kind and subject."""
