@@ -6,7 +6,7 @@ from typing import Any
 from swarmproof.judge.checks.delivery.cross_check import cross_check_text
 from swarmproof.judge.checks.delivery.lag import MAX_THROTTLED_SHARE, long_stalls, was_bottleneck, was_held_up
 from swarmproof.judge.checks.delivery.late_waking import lost_tasks
-from swarmproof.judge.checks.delivery.lateness import large_lateness
+from swarmproof.judge.checks.delivery.lateness import LargeLateness, large_lateness
 from swarmproof.judge.checks.delivery.sizing import UTILIZATION
 from swarmproof.judge.stall_discount import possible_timeouts
 from swarmproof.records.measurements.latency import LatencyStore
@@ -41,8 +41,11 @@ def keeping_up_text(load: LoadInfo, latency: LatencyStore, *, has_sent_all: bool
         return stalls
     if load.hub_lag_p99_s is None:
         return ""
-    if has_late_limit or large_lateness(latency.measured()):
-        return "the load generator was late, and the response times include that" + (f" (it used {used})" * bool(used))
+    if (late := large_lateness(latency.measured())) or has_late_limit:
+        effect = (
+            f"which accounts for {_share_text(late, short_name)}" if late else "and the response times include that"
+        )
+        return f"the load generator was late, {effect}" + (f" (it used {used})" * bool(used))
     is_busy = (share or 0.0) > UTILIZATION
     if not has_sent_all:
         return used and f"the load generator {f'used {used}' if is_busy else f'was not overloaded ({used})'}"
@@ -55,11 +58,14 @@ def lateness_text(latency: LatencyStore, shown: Callable[[str], str] = short_nam
     """Return the line under a table of response times; "" unless the generator's lateness is a large part of them."""
     if not (late := large_lateness(latency)):
         return ""
-    figure = f"the p{late.percent} of {shown(late.name) if late.name else 'all requests'}"
     return (
-        f"the load generator's own lateness is {late.share:.0%} of {figure}, "
+        f"the load generator's own lateness is {_share_text(late, shown)}, "
         f"which would be about {in_words(late.on_time_us / 1e6)} without it"
     )
+
+
+def _share_text(late: LargeLateness, shown: Callable[[str], str]) -> str:
+    return f"{late.share:.0%} of the p{late.percent} of {shown(late.name) if late.name else 'all requests'}"
 
 
 def was_often_late(load: LoadInfo, latency: LatencyStore) -> bool:

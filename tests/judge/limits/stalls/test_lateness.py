@@ -10,10 +10,11 @@ from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.measurements.generator_stalls import Lateness
 from swarmproof.records.measurements.latency import LatencyLog
+from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.comparison.gate import judge_changes, read_change
 from swarmproof.report.contents import read_contents
-from swarmproof.report.topics.generator import lateness_text
+from swarmproof.report.topics.generator import keeping_up_text, lateness_text
 from tests.judge.limits.stalls.simulation import Stalling, held
 
 
@@ -83,7 +84,10 @@ def test_lateness_aborts_no_run(took_s, aborts):
     [({}, True), ({"late_s": 0.0004}, False), ({"took_s": 0.05}, False), ({"waited_s": 0.05}, False)],
 )
 def test_lateness_is_named_only_if_it_is_a_large_part_of_the_times(world, is_said):
-    assert bool(lateness_text(Late(**world).case().latency)) == is_said
+    case = Late(**world).case()
+    assert bool(lateness_text(case.latency)) == is_said
+    load = case.info.load | LoadInfo(hub_lag_p99_s=0.008)
+    assert ("% of the p50 of GET /" in keeping_up_text(load, case.latency, has_sent_all=True)) == is_said
 
 
 @pytest.mark.parametrize(
