@@ -11,8 +11,10 @@ import sys
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from importlib import import_module
+from itertools import chain
 from pathlib import Path
 from typing import Any, BinaryIO, Final, TextIO
+lazy import textwrap
 
 from swarmproof.core.details import wants_details
 from swarmproof.core.redaction import redact
@@ -24,6 +26,9 @@ HOST_MARK: Final = "host  "
 FLEET_MARK: Final = "fleet  "
 SETUP_MARK: Final = "setup  "
 WARNING_MARK: Final = "warning  "
+#: That of the console.
+_WIDTH: Final = 120
+_HOSTS_BREAK: Final = "\n" + " " * len(HOST_MARK)
 #: Per log and look. A script that prints for every request must not keep the supervisor busy.
 MAX_BYTES: Final = 128 * 1024
 #: So many different lines are counted at a time.
@@ -129,6 +134,22 @@ def _announce(mark: str, line: str) -> None:
     print(mark + redact(line).replace("\n", " "), file=sys.__stdout__, flush=True)
 
 
+def with_hosts_wrapped(line: str) -> str:
+    """Divide a long line about hosts, between hosts if possible. An address stays whole, and so does any other line."""
+    if len(line) <= _WIDTH or not line.startswith(HOST_MARK):
+        return line
+    clauses = line.removeprefix(HOST_MARK).replace("; ", ";\n").split("\n")
+    width = _WIDTH - len(HOST_MARK)
+    parts = (textwrap.wrap(clause, width, break_long_words=False, break_on_hyphens=False) for clause in clauses)
+    return HOST_MARK + _HOSTS_BREAK.join(chain.from_iterable(parts))
+
+
+def hosts_in(console: str) -> list[str]:
+    """Return the texts of the lines about hosts, as they were before `with_hosts_wrapped`."""
+    texts = re.findall(rf"^{HOST_MARK}(.*(?:{_HOSTS_BREAK}\S.*)*)", console, re.MULTILINE)
+    return [text.replace(_HOSTS_BREAK, " ") for text in texts]
+
+
 class ScriptOutput:
     """Follows the logs of the Locust processes."""
 
@@ -142,7 +163,7 @@ class ScriptOutput:
         for path in self._offsets:
             lines = self._read(path)
             if shown := lines if wants_details() else list(self._folded(lines, path)):
-                self._say("\n".join(shown))
+                self._say("\n".join(map(with_hosts_wrapped, shown)))
 
     def _folded(self, lines: Iterable[str], path: Path) -> Iterator[str]:
         """Show a repeated line the 1st, 10th, 100th, ... time.

@@ -9,7 +9,7 @@ from typing import Final
 
 from swarmproof.core.portable import system
 from swarmproof.core.redaction.logs import are_logs_private
-from swarmproof.load.startup.script_output import HOST_MARK, MARK, WARNING_MARK, ScriptOutput
+from swarmproof.load.startup.script_output import HOST_MARK, MARK, WARNING_MARK, ScriptOutput, with_hosts_wrapped
 from swarmproof.records.examples.steps import Began, DebuggerOutput, Entry, Finished, Step, read_entry
 from swarmproof.records.step_progress import StallTimer
 from swarmproof.report.text.printer import Printer
@@ -55,7 +55,8 @@ class StepOutput(ScriptOutput):
                 elif line.startswith((MARK, HOST_MARK, WARNING_MARK)):
                     self._script_lines += 1
                     if self._script_lines <= _MAX_SCRIPT_LINES:
-                        self._printer.say(line if self._script_lines < _MAX_SCRIPT_LINES else f"{MARK}...")
+                        is_last = self._script_lines == _MAX_SCRIPT_LINES
+                        self._printer.say(f"{MARK}..." if is_last else with_hosts_wrapped(line))
 
     def show(self, entry: Entry) -> None:
         match entry:

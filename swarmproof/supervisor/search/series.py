@@ -27,7 +27,7 @@ from swarmproof.core.exit_codes import (
 from swarmproof.core.machine_errors import cannot_write
 from swarmproof.core.redaction import redact
 from swarmproof.faults.schedule import FaultSpec
-from swarmproof.load.startup.script_output import HOST_MARK
+from swarmproof.load.startup.script_output import HOST_MARK, hosts_in, with_hosts_wrapped
 from swarmproof.records.histories.resource_notes import SEARCH_VARIABLE
 from swarmproof.records.junit_file import requested_junit_file
 from swarmproof.records.periods import show_s
@@ -134,7 +134,7 @@ class RunSeries:
         try:
             remember_secret_options(self.base)
             self._preflight(faults)
-            self.say(HOST_MARK + self.base.resolved.destination)
+            self.say(with_hosts_wrapped(HOST_MARK + self.base.resolved.destination))
             with shared_by_runs(self.base.plan, self.folder, self.say) as self._variables:
                 search()
             self.ending = "finished"
@@ -250,9 +250,9 @@ class RunSeries:
 
     def _correct_destination(self, output: str) -> None:
         """Only a run shows the hosts that listeners or `config-users` set."""
-        for line in re.findall(rf"^{HOST_MARK}(.*)", output, re.MULTILINE)[-1:]:
+        for line in hosts_in(output)[-1:]:
             if line != self.base.resolved.destination:
-                self.say(HOST_MARK + line)
+                self.say(with_hosts_wrapped(HOST_MARK + line))
 
     def _pass_on_warnings(self, output: str) -> None:
         for sentence in re.findall(r"^warning: (.*)", output, re.MULTILINE):

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.load.startup.script_output import MARK, MAX_BYTES, WARNING_MARK, ScriptOutput
+from swarmproof.load.startup.script_output import HOST_MARK, MARK, MAX_BYTES, WARNING_MARK, ScriptOutput, hosts_in
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON
 from swarmproof.report.contents import read_contents
@@ -141,3 +141,14 @@ def test_a_flood_of_output_is_cut_but_its_end_is_shown(tmp_path: Path) -> None:
     assert len(shown[0]) < MAX_BYTES + 1000
     assert shown[0].endswith(f"again\n{MARK}summary")
     assert shown[1:] == [f"{MARK}half a line"]
+
+
+def test_a_long_list_of_hosts_is_wrapped_and_can_be_read_back(tmp_path: Path) -> None:
+    classes = ", ".join(f"RaftUser{number}" for number in range(12))
+    hosts = f"ws://127.0.0.1:4000/json-rpc for RpcUser; tcp://127.0.0.1:4001,127.0.0.1:4002 for {classes}"
+    log, shown = tmp_path / "log", []
+    log.write_text(f"{HOST_MARK}{hosts}\n{MARK}{'word ' * 30}\n")
+    ScriptOutput([log], shown.append).show_new()
+    *of_hosts, of_script = shown[0].splitlines()
+    assert max(map(len, of_hosts)) <= 120 < len(of_script)
+    assert hosts_in(shown[0]) == [hosts]
