@@ -292,6 +292,17 @@ class Spread(JsonRecord):
         return None not in (self.min, self.median, self.max, self.count) and not self.damaged
 
 
+class Pairing(JsonRecord):
+    """Marks a run as one side of `swarmproof compare LOCUSTFILE`."""
+
+    #: The same in both runs, and in no other.
+    id: str = ""
+    #: Whether the sides had the load alternately, and not at the same time.
+    in_turns: bool = False
+    #: From when to when this side had the load, for each turn that has ended.
+    turns_ns: Sequence[tuple[int, int]] = ()
+
+
 class RunInfo(JsonRecord):
     """All of run.json. Under plain `locust` it has little besides `load`. An export's header has some of its keys."""
 
@@ -329,6 +340,7 @@ class RunInfo(JsonRecord):
     invocation: Invocation = Invocation()
     #: The `--within` of an election test.
     election_within_s: float | None = None
+    pairing: Pairing = Pairing()
 
     # Kept up to date by the supervisor, for the recovery deadline.
     absences: Sequence[Absence] = ()
