@@ -14,7 +14,7 @@ from geventhttpclient.header import Headers
 
 from swarmproof.client.connections.call import PendingCall
 from swarmproof.client.recording.failures import ConnectFailed, ConnectionLost, ReplyTimeout, RequestFailure
-from swarmproof.load.locust_adapter.http_clients.diversions import destination_of, with_passed_pages
+from swarmproof.load.locust_adapter.http_clients.diversions import destination_of, with_passed_pages, with_related_page
 from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS, intercept, note_response
 from swarmproof.load.tracking.call_log import LISTENERS, OBSERVERS, log_for
 from swarmproof.load.tracking.hidden_failures import IDLE_FROM_NS, observe_resend
@@ -341,13 +341,14 @@ class FastHttpSession(SessionState):
         if failure is None:
             response.error = judge(recording, manner.name, response, trip, manner.expect)
             if trip.answer and ((location := trip.answer.head.location) or trip.history):
-                asked = trip.template
-                response.diverted_to = destination_of(
-                    asked.url, location or trip.last[0].url, is_read=asked.method == "GET"
-                )
-                if trip.history and asked.method != "GET":
-                    passed = [step.url for step, _ in trip.history[1:]] + [trip.last[0].url] * bool(location)
-                    response.diverted_to = with_passed_pages(response.diverted_to, asked.url, passed)
+                asked, reached = trip.template, location or trip.last[0].url
+                response.diverted_to = destination_of(asked.url, reached, is_read=asked.method == "GET")
+                if asked.method != "GET":
+                    if len(trip.history) + bool(location) > 1:
+                        passed = [step.url for step, _ in trip.history[1:]] + [trip.last[0].url] * bool(location)
+                        response.diverted_to = with_passed_pages(response.diverted_to, asked.url, passed)
+                    status = (trip.answer if location else trip.history[-1][1]).head.status
+                    response.diverted_to = with_related_page(response.diverted_to, asked.url, reached, status)
                 if response.diverted_to and 300 <= response.status_code < 400 and names_status(manner.expect):
                     response.diverted_to = response.diverted_to._replace(is_expected=response.error is None)
         response.sent_data = trip.sent

@@ -361,7 +361,7 @@ class Journal:
         if attribute_of(attribute_of(response, "diverted_to"), "is_expected") is True:
             return ""
         destination = diversion_of(url, response, is_read=method == "GET")
-        return (destination.page or destination.via[0]) if destination else ""
+        return (destination.page or next(iter(destination.via), "")) if destination else ""
 
     def on_spawn(self, greenlet: Any) -> None:
         if (actor := self._actors.get(getcurrent())) and actor.step:

@@ -59,7 +59,7 @@ class ClassService:
             name, waited_ns, end_ns, is_due = self.open_waits.pop()
             evidence.streams.add_open_wait(name, waited_ns, end_ns, is_due=is_due)
         account = evidence.load.classes[self.name]
-        account.has_service = True
+        account.has_service = evidence.related_redirects.is_recorded = True
         account.unserved.update(self.unserved)
         account.active_users += self.active_users
         account.longest_idle_s = max(account.longest_idle_s, self.longest_idle_ns / NS_PER_S)

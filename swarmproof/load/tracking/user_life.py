@@ -1,5 +1,6 @@
 """Attributes requests to the user that sent them, for the account of the load."""
 
+import functools
 from collections import defaultdict
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -22,8 +23,8 @@ from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK, UNKNO
 from swarmproof.records.measurements.load_account import EndCause, IdleUser, UserEnd
 from swarmproof.records.measurements.roles import is_connection_attempt
 from swarmproof.records.measurements.senders import NO_SENDER
-from swarmproof.records.service.diverted_samples import Block, Diversion, RedirectKind, redirect_kind
-from swarmproof.records.service.routes import Destination, route_of
+from swarmproof.records.service.diverted_samples import READING_METHODS, Block, Diversion, RedirectKind, redirect_kind
+from swarmproof.records.service.routes import Destination, route_of, with_stand_ins, without_ids
 
 #: Called with the name, destination, response and duration of a request whose redirect interrupts its user's service.
 redirect_listeners: Final[list[Callable[[str, str, Any, int], None]]] = []
@@ -161,13 +162,16 @@ def count_foreign_request(life: UserLife | None, operation: str, outcome: int, t
 def count_redirect(
     operation: str, asked_url: str, destination: Destination, response: Any, times: tuple[int, int, int]
 ) -> None:
-    """Count a success that has led to an unrelated page. Call it just before the request itself is counted.
+    """Count a success that has led to another page. Call it just before the request itself is counted.
 
     `times`: when it was due, was sent and ended.
     """
     try:
         evidence, (due_ns, call_ns, return_ns) = recorder.evidence, times
         life = greenlet_state(getcurrent()).life
+        if not (destination.page or destination.via):
+            _count_related(life, operation, destination.related, return_ns)
+            return
         # Another query is usual after a form, so invariants have no reason for doubt.
         if destination.page and not (destination.is_same_path or destination.is_above):
             evidence.count_diversion(operation, destination.page)
@@ -190,9 +194,23 @@ def count_redirect(
             evidence.diverted_samples.count(diversion, return_ns // NS_PER_S, (return_ns - due_ns) // NS_PER_US + 1)
             if life is not None:
                 _note_detour(life, diversion)
+        elif destination.related:
+            _count_related(life, operation, destination.related, return_ns)
     except Exception as error:
         internal_errors.add_and_log(error)
         raise
+
+
+def _count_related(life: UserLife | None, operation: str, path: str, return_ns: int) -> None:
+    if operation.startswith(READING_METHODS) or (life is None and recorder.latency.listeners_since_ns is not None):
+        return
+    page = _related_page(path) if life is None else life.service.related_destination(operation, _related_page(path))
+    recorder.evidence.related_redirects.count(operation, page, return_ns // NS_PER_S)
+
+
+@functools.lru_cache(maxsize=1024)
+def _related_page(path: str) -> str:
+    return without_ids(with_stand_ins(redact(path))[:TEXT_KEPT])
 
 
 def _note_detour(life: UserLife, diversion: Diversion) -> None:

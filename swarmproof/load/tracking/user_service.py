@@ -201,6 +201,10 @@ class UserService:
         self._destination = "" if destination == NEW_PAGES else destination
         return destination
 
+    def related_destination(self, name: str, page: str) -> str:
+        """Return the destination to count a form under that led to a related page. That interrupts nothing."""
+        return self._shared.fold_destination(f"related {name}", page)
+
     def is_redirect_unusual(self, route: str) -> bool:
         """Whether the redirect that was just noted begins or continues an interruption."""
         return not self._closed_ns and self._destination not in ("", self._usual_destination(route, self._destination))

@@ -4,6 +4,7 @@ import functools
 import re
 import zlib
 from collections import Counter
+from collections.abc import Mapping
 from typing import Any, Final, NamedTuple
 
 from swarmproof.core.redaction import HIDDEN
@@ -20,6 +21,7 @@ _NUMBERED: Final = re.compile(rf"{re.escape(HIDDEN)}\d+")
 VARIABLE: Final = re.compile(r"\?.*|\b[^\W\d]*\d[\w-]*|\*\*\*\d+")
 #: In a route such as `PUT /notes/#`, it matches any one part of a name.
 ANY_ID: Final = "#"
+_RELATED: Final = "related_redirects"
 
 
 def without_ids(text: str) -> str:
@@ -49,7 +51,7 @@ def shown_page(page: str) -> str:
 
 
 class Destination(NamedTuple):
-    """The unrelated page to which a request was redirected."""
+    """The unrelated page to which a request was redirected, or the related one of a form."""
 
     #: Its path, `with_stand_ins`. With `is_same_path` also the names of its parameters, as in `/index.php?do=#`.
     #: Empty if only the pages of `via` are unrelated.
@@ -62,6 +64,8 @@ class Destination(NamedTuple):
     via: tuple[str, ...] = ()
     #: Whether the request's `expect=` names the status of the redirect.
     is_expected: bool = False
+    #: In place of `page`: the path on which a form ended, if that belongs to its own. Only reports show these.
+    related: str = ""
 
 
 class Redirects:
@@ -85,3 +89,24 @@ class Redirects:
         for route, destination, seconds in taken:
             for second, count in seconds.items():
                 self.count(str(route), str(destination), int(second) + shift_s, int(count))
+
+
+class RelatedRedirects(Redirects):
+    """The forms that led to their own page, to one above it or to an object in it. The key has the request's name."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        #: False for releases up to 0.7.0, whose runs do not tell such a form from one without a redirect.
+        self.is_recorded = False
+        self._was_taken = False
+
+    def take_entry(self) -> dict[str, list[Any]]:
+        """Return its entry of the evidence. The first one may be empty."""
+        if not self.seconds and self._was_taken == self.is_recorded:
+            return {}
+        self.is_recorded = self._was_taken = True
+        return {_RELATED: self.take()}
+
+    def add_entry(self, taken: Mapping[str, Any], shift_s: int) -> None:
+        self.is_recorded |= _RELATED in taken
+        self.add(taken.get(_RELATED, []), shift_s)

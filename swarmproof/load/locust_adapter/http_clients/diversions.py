@@ -13,6 +13,8 @@ from swarmproof.records.service.routes import Destination, with_stand_ins, witho
 
 #: A URL or absolute path whose path needs no resolving. urllib would add a third to the cost of a redirected request.
 _PLAIN: Final = re.compile(r"(?:https?://[\w.:-]+)?((?=/)(?:/[\w%~-][\w%~.-]*)*/?)(?:[?#]|\Z)", re.ASCII)
+#: After these statuses, the client reads another page. After the others, it submits the form to another address.
+_TO_RESULT: Final = frozenset({301, 302, 303})
 
 
 def paths_of(asked: str, reached: str) -> list[str]:
@@ -80,6 +82,17 @@ def with_passed_pages(destination: Destination | None, asked: str, passed: Itera
     return (destination or Destination(""))._replace(via=via) if via else destination
 
 
+def with_related_page(destination: Destination | None, asked: str, reached: str, status: int) -> Destination | None:
+    """Add the page on which a form ended, unless that is an unrelated one. `status` is that of its last redirect."""
+    if status not in _TO_RESULT or not reached or (destination and destination.page):
+        return destination
+    try:
+        path = (plain[1] if (plain := _PLAIN.match(reached)) else paths_of(asked, reached)[1]) or "/"
+    except ValueError:
+        return destination
+    return destination._replace(related=path) if destination else Destination("", related=path)
+
+
 def _locations(asked: str, redirects: Iterable[Any]) -> Iterator[str]:
     url = asked
     for redirect in redirects:
@@ -100,8 +113,11 @@ def diversion_of(asked: object, response: Any, *, is_read: bool = False) -> Dest
         reached = str(response.headers.get("location") or "" if is_unfollowed else response.request.url)
         earlier = () if is_read or not history else history if is_unfollowed else history[:-1]
         passed = [*_locations(str(asked), earlier)] if earlier else ()
+        status = int(response.status_code if is_unfollowed or not history else history[-1].status_code)
     except Exception:  # a script can pass anything as its response
         return None
     is_same = reached == asked or (not is_unfollowed and reached.startswith((f"{asked}?", f"{asked}&")))
     destination = None if is_same else destination_of(str(asked), reached, is_read=is_read)  # parsing is slow
-    return with_passed_pages(destination, str(asked), passed) if passed else destination
+    if passed:
+        destination = with_passed_pages(destination, str(asked), passed)
+    return destination if is_read else with_related_page(destination, str(asked), reached, status)

@@ -39,7 +39,7 @@ from swarmproof.records.service.failure_places import FailurePlaces
 from swarmproof.records.service.interruptions import Interruptions
 from swarmproof.records.service.redirect_counts import StepCounts
 from swarmproof.records.service.reply_gaps import ReplyGaps
-from swarmproof.records.service.routes import Redirects
+from swarmproof.records.service.routes import Redirects, RelatedRedirects
 
 #: One text stands for all observations of a kind and subject. These replace a text that gives the cause of only some.
 _IF_TEXTS_DIFFER: Final = {RESENT_REQUEST: "{} was sent again after attempts that failed in different ways"}
@@ -132,6 +132,7 @@ class Evidence:
         self.load = LoadAccount()
         self.interruptions = Interruptions()
         self.redirects = Redirects()
+        self.related_redirects = RelatedRedirects()
         self.replies = ReplyGaps()
         self.diverted_samples = DivertedSamples()
         self.failure_places = FailurePlaces()
@@ -359,7 +360,7 @@ class Evidence:
         for name in ("streams", "load", "interruptions", "redirects", "failure_places", "counts", "lateness"):
             if part := getattr(self, name).take():
                 taken[name] = part
-        taken |= self.diverted_samples.take()
+        taken |= self.diverted_samples.take() | self.related_redirects.take_entry()
         if redirect_steps := self.redirect_steps.take():
             taken["hops"] = redirect_steps  # the key of release 0.6.0
         if replies := self.replies.take():
@@ -407,6 +408,7 @@ class Evidence:
         self.replies.add(taken.get("replies", {}))
         self.redirects.add(taken.get("redirects", []), shift_s)
         self.diverted_samples.add(taken, shift_s)
+        self.related_redirects.add_entry(taken, shift_s)
         self.failure_places.add(taken.get("failure_places", []), shift_s)
         self.redirect_steps.add(taken.get("hops", ()))
         self.counts.add(taken.get("counts", {}))

@@ -66,6 +66,8 @@ class LatencyStore(LatencyFigures):
         self.passed_on_runs: Counter[Source] = Counter()
         #: For the same sources, by second: the other runs that came to their end, even if they failed or sent nothing.
         self.ended_task_runs: defaultdict[Source, Counter[int]] = defaultdict(Counter)
+        #: The store from which `excerpt` has made this one.
+        self.excerpt_of: LatencyStore | None = None
         self._viewed: LatencyStore | None = None
         self._with_warm_up: weakref.ref[LatencyStore] | None = None
 
@@ -251,7 +253,7 @@ class LatencyStore(LatencyFigures):
             self.sampled_tasks,
             self.quick_failures,
         )
-        part.metrics = self.metrics.excerpt(*seconds)
+        part.metrics, part.excerpt_of = self.metrics.excerpt(*seconds), self.excerpt_of or self
         for whole, copied in ((self, part), (self.task_runs, part.task_runs)):
             for sender, name in (source for source in whole.sources() if not senders or source[0] in senders):
                 for at_s, rows in whole.rows.pages.only([(sender, name)]).by_second([name], *seconds):
