@@ -21,6 +21,7 @@ from swarmproof.records.breakdown.table import MAX_STAGES, Breakdown
 from swarmproof.records.run_directory import write_atomically
 from swarmproof.report.causes.split import split_of
 from swarmproof.report.changes.cells import Grid, grid_of
+from swarmproof.report.comparison.changed_ends import CHANGED_END_COLUMNS, changed_end_rows
 from swarmproof.report.comparison.compared_metrics import metric_rows
 from swarmproof.report.comparison.comparing import HONESTY, Comparison
 from swarmproof.report.comparison.figures import beside_baseline, shown_figure
@@ -168,6 +169,7 @@ def comparison_markdown(found: Comparison, outcomes: Sequence[Outcome]) -> str:
         _table(("limit", "outcome", "measured"), [[one.limit, one.label, _measured(one, found)] for one in outcomes]),
         "The output of `swarmproof compare` says why a limit is inconclusive." * bool(untold),
         "  \n".join(runs),
+        table(CHANGED_END_COLUMNS, changed_end_rows(found.changed_ends[:MOST_OPERATIONS])),
         table(("operation", "metric", "A", "B", "B / A", "B is"), rows),
         _left_out(len(pairs)),
         table(("metric", "figure", "A", "B", "B / A", "B is"), metrics),

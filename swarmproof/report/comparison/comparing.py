@@ -9,6 +9,7 @@ from swarmproof.core.redaction import HIDDEN
 from swarmproof.judge.outages.recovery import WORDS
 from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.report.comparison.changed_ends import ChangedEnds, changed_ends
 from swarmproof.report.comparison.compared_metrics import MetricPair, compared_metrics
 from swarmproof.report.comparison.load_settings import NOT_SET, Setting, load_settings, option_settings
 from swarmproof.report.comparison.variation import difference
@@ -86,6 +87,7 @@ class Comparison:
     compared: list[str] = field(default_factory=list)
     #: What a file for CI has in place of `notes`.
     published_notes: list[str] = field(default_factory=list)
+    changed_ends: list[ChangedEnds] = field(default_factory=list)
 
     @property
     def sameness(self) -> str:
@@ -95,7 +97,7 @@ class Comparison:
         return f"these are the same in both runs: {', '.join(self.compared)}"
 
     def to_json(self) -> dict[str, Any]:
-        optional = ("ledgers", "metrics")
+        optional = ("ledgers", "metrics", "changed_ends")
         values = {key: value for key, value in asdict(self).items() if key != "published_notes"}
         return {key: value for key, value in values.items() if value or key not in optional} | {"about": HONESTY}
 
@@ -128,6 +130,7 @@ def compare(a: Contents, b: Contents) -> Comparison:
         metrics,
         _compared(a, b),
         [*_published_notes("A", a), *_published_notes("B", b), *map(public, about_both)],
+        changed_ends=list(changed_ends(a, b).values()),
     )
 
 

@@ -28,7 +28,7 @@ from swarmproof.records.measurements.refused_calls import UNNAMED
 from swarmproof.report.changes.detection import SURE_Z
 from swarmproof.report.comparison.busy_machine import added_by_machine_s
 from swarmproof.report.comparison.change import FAILED, KEPT, Change, Outcome
-from swarmproof.report.comparison.diverted_runs import redirects_text
+from swarmproof.report.comparison.diverted_runs import changed_ends_text, redirects_text
 from swarmproof.report.comparison.each_name import fails_more
 from swarmproof.report.comparison.excess import judge_figures, share_noise
 from swarmproof.report.comparison.figures import counted_outcomes
@@ -126,6 +126,9 @@ class _TwoFigures(OfTwoFigures):
         return redirects_text(
             change, (self.baseline, self.measured), base, run, has_passed=self.outcome is Standing.MET
         )
+
+    def why_changed_ends_matter(self) -> str:
+        return changed_ends_text(*self.runs)
 
     def why_open_waits_matter(self) -> str:
         change, base, run = self.runs

@@ -6,6 +6,7 @@ from typing import Final
 
 from swarmproof.core.listing import and_more
 from swarmproof.records.measurements.latency import RESPONSE
+from swarmproof.report.comparison.changed_ends import CHANGED_END_COLUMNS, changed_end_rows
 from swarmproof.report.comparison.compared_metrics import metric_rows
 from swarmproof.report.comparison.comparing import HONESTY, Comparison
 from swarmproof.report.comparison.several_text import pair_rows, spread_of, trend_table
@@ -35,6 +36,7 @@ def comparison_page(found: Comparison, a: Contents, b: Contents) -> str:
         found=found,
         curves=_curves(found, a, b),
         operations=[row for pair in found.operations for row in pair_rows(pair)],
+        ends=(CHANGED_END_COLUMNS, changed_end_rows(found.changed_ends)),
         metrics=list(metric_rows(found.metrics)),
         caveat=HONESTY,
         recovery=[[row["words"], *(spread_of(row[run], row["figure"]) for run in "ab")] for row in found.recovery],

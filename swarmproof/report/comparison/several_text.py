@@ -6,6 +6,7 @@ from swarmproof.core.labels import labels_text
 from swarmproof.core.listing import and_more
 from swarmproof.judge.outages.recovery import bound_over_faults
 from swarmproof.report.changes.cells import time_text
+from swarmproof.report.comparison.changed_ends import CHANGED_END_COLUMNS, changed_end_rows
 from swarmproof.report.comparison.compared_metrics import metric_rows
 from swarmproof.report.comparison.comparing import HONESTY, Comparison, OperationPair, Percentile
 from swarmproof.report.comparison.trend_of_runs import RunRow, Trend
@@ -27,6 +28,8 @@ def comparison_lines(found: Comparison) -> list[str]:
     lines += ["", *operations] if operations else []
     if metrics := list(metric_rows([pair for pair in found.metrics if pair.is_brief])):
         lines += ["", *_table(["metric", "figure", "A", "B", "B / A", "B is"], metrics, left=(0, 1, 5))]
+    if found.changed_ends:
+        lines += ["", *_table([*CHANGED_END_COLUMNS], changed_end_rows(found.changed_ends), left=(0, 1))]
     if found.recovery:
         rows = [[entry["words"], *(spread_of(entry[run], entry["figure"]) for run in "ab")] for entry in found.recovery]
         lines += ["", *_table(["recovery (min / median / max)", "A", "B"], rows, left=(0,))]

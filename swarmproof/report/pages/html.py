@@ -42,6 +42,7 @@ from swarmproof.report.templating import render
 from swarmproof.report.topics.breakdown import NO_CLASSES, class_table, stage_table
 from swarmproof.report.topics.commands import repeat_command, repeat_notes
 from swarmproof.report.topics.elections import BRIEF_ELECTIONS, election_table, worst
+from swarmproof.report.topics.ends import END_COLUMNS, end_rows
 from swarmproof.report.topics.examples import examples_view, within_reach
 from swarmproof.report.topics.generator import lateness_text
 from swarmproof.report.topics.load_account import account_tables, user_series
@@ -141,6 +142,7 @@ def _without_plotly(contents: Contents) -> str:
         no_classes=NO_CLASSES,
         metric_columns=metric_columns,
         metric_rows=metric_rows,
+        ends=(END_COLUMNS, end_rows(contents)),
         failures=[(count(number), operation, text) for number, operation, text in failure_rows(contents.failures)],
         examples=examples_view(
             contents.run,

@@ -38,6 +38,7 @@ from swarmproof.report.topics.breakdown import console_tables
 from swarmproof.report.topics.breakers import breaker_lines
 from swarmproof.report.topics.deploys import deploy_lines
 from swarmproof.report.topics.elections import election_lines
+from swarmproof.report.topics.ends import forms_text
 from swarmproof.report.topics.load_account import account_lines
 from swarmproof.report.topics.metrics import metric_lines
 from swarmproof.report.topics.remarks import bad_redirects, kept_originals, other_pages
@@ -118,6 +119,7 @@ def detail_lines(contents: Contents, *, with_races: bool = True) -> list[Line]:
     """Every failure, fault, ledger, threshold and check."""
     lines = failed_lines(contents.failures)
     lines += [("", labelled("redirect", text)) for text in (*bad_redirects(contents), other_pages(contents)) if text]
+    lines += [("", labelled("forms", text)) for text in filter(None, [forms_text(contents, is_complete=True)])]
     lines += [("", labelled("slow", example_text(example, contents.run))) for example in shown_examples(contents)]
     lines += [line for fault in contents.faults for line in _fault(contents, fault)]
     lines += [("yellow", labelled("originals", text)) for text in kept_originals(contents)]

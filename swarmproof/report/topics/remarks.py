@@ -28,6 +28,7 @@ from swarmproof.report.failures import (
 from swarmproof.report.numbers import count, some
 from swarmproof.report.result import Result
 from swarmproof.report.topics.clients import wrong_replies
+from swarmproof.report.topics.ends import forms_text
 from swarmproof.report.topics.load_account import classes_with_long_think_time
 
 #: So many findings of one kind are printed.
@@ -60,6 +61,7 @@ def remarks_of(contents: Contents, result: Result, untold: Sequence[Finding] = (
         "reply": [_reply_before_exception(contents)] if is_script_blamed else [],
         "failed": [] if are_failures_stated else _failed_requests(contents, 2 if problems or has_other_failures else 1),
         "redirect": [*islice(bad_redirects(contents), 2), other_pages(contents, noted)],
+        "forms": [forms_text(contents)],
         "observed": _by_kind([finding for finding in untold if finding.effect == NOTED]),
         "script": [] if is_script_blamed or _are_exceptions_from_faults(contents) else [_exceptions(load)],
         "cause": [check.explanation.sentence for check in contents.stored.checks if not check.explanation.next_step],
@@ -67,7 +69,7 @@ def remarks_of(contents: Contents, result: Result, untold: Sequence[Finding] = (
         "unchecked": [_unchecked(result)] if result.exit_code == EXIT_VALID else [],
     }
     ranked = [
-        (place > 0 or label in ("cause", "note", "unchecked"), Remark(label, text))
+        (place > 0 or label in ("forms", "cause", "note", "unchecked"), Remark(label, text))
         for label, found in texts.items()
         for place, text in enumerate(dict.fromkeys(filter(None, found)))
     ]

@@ -74,7 +74,7 @@ class Diverted:
     def of(cls, samples: Samples, info: RunInfo) -> Diverted | None:
         """Return None if there are none."""
         evidence = samples.store.evidence
-        recorded, is_named = dict(recorded_diversions(evidence)), _named_request(samples) is not None
+        recorded, is_named = dict(recorded_diversions(evidence)), named_request(samples) is not None
         if not (behind := {diversion for diversion in recorded if _is_behind(samples, diversion)}):
             return None
         unusual = [one for one in recorded if is_unusual(evidence, info, one, is_named=is_named and one in behind)]
@@ -226,7 +226,7 @@ def _is_of_blocks(samples: Samples) -> bool:
     return bool(samples.task) or (samples.info is not None and samples.info.kind == GROUP)
 
 
-def _named_request(samples: Samples) -> str | None:
+def named_request(samples: Samples) -> str | None:
     """Return the request that the limit names, also through a built-in metric such as `first byte GET /`."""
     info = samples.info
     return info.name.removeprefix(info.kind).strip() if info and info.kind in BUILT_IN else samples.request
@@ -239,7 +239,7 @@ def _reached_no_page(samples: Samples, rows: Mapping[Diversion, BySecond]) -> bo
     store = samples.store
     routes = {route_of(diversion.operation) for diversion in rows} - reached_routes(store, rows)
     others = (name for name in store.request_rows() if route_of(name) not in routes and store.outcomes(name)[OK])
-    if _named_request(samples) or all(is_only_of_start(store.evidence, name) for name in others):
+    if named_request(samples) or all(is_only_of_start(store.evidence, name) for name in others):
         return True
     return sum(map(total_of, rows.values())) >= _size(samples)  # in the limit's phase
 
@@ -261,7 +261,7 @@ def _has_only_diverted_blocks(samples: Samples, rows: Collection[Diversion]) -> 
 
 def _is_behind(samples: Samples, diversion: Diversion) -> bool:
     """Whether these requests are among the samples, or may be part of them."""
-    if (request := _named_request(samples)) is not None:
+    if (request := named_request(samples)) is not None:
         return diversion.operation in (request, route_of(request))
     if selection := samples.selection:
         classes = selection.classes if samples.task else (samples.user_class,)

@@ -240,6 +240,9 @@ class OfTwoFigures(Reading, ABC):
     def why_redirects_matter(self) -> str: ...
 
     @abstractmethod
+    def why_changed_ends_matter(self) -> str: ...
+
+    @abstractmethod
     def why_open_waits_matter(self) -> str: ...
 
     @abstractmethod

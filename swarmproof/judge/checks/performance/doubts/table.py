@@ -440,6 +440,12 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
         omitted=_ONLY_COMPARE,
     ),
     Doubt(
+        "changed-ends", Cause.REDIRECTS, _MET | _UNMEASURED, OfTwoFigures,
+        lambda on: on.why_changed_ends_matter(),
+        "A time or a rate includes a name whose requests [now end elsewhere](reports.md#where-requests-end).",
+        omitted=_ONLY_COMPARE,
+    ),
+    Doubt(
         "compared-redirects", Cause.REDIRECTS, _MET | _MISSED, OfTwoFigures,
         lambda on: on.why_redirects_matter(),
         "Requests of either run ended on another page, and could change the outcome.",
