@@ -11,13 +11,13 @@ from swarmproof.records.storage.replacing import replacing, write_output
 from swarmproof.report import print_report
 from swarmproof.report.comparison.comparing import compare
 from swarmproof.report.comparison.gate import exit_code, judge_changes, read_change
+from swarmproof.report.comparison.periods import Timing
 from swarmproof.report.comparison.several_html import comparison_page, trend_page
-from swarmproof.report.comparison.several_text import comparison_lines, trend_lines
+from swarmproof.report.comparison.several_text import comparison_lines, gate_lines, trend_lines
 from swarmproof.report.comparison.trend_of_runs import trend_of
 from swarmproof.report.contents import read_contents
 from swarmproof.report.markdown import comparison_markdown, run_markdown, write_markdown
 from swarmproof.report.outcome import write_reports
-from swarmproof.report.text.lines import labelled
 from swarmproof.report.text.printer import Printer
 
 #: The page of several runs, in the folder that holds them all.
@@ -110,7 +110,8 @@ def compare_runs(
         for line in comparison_lines(found):
             printer.result(line)
         for one in outcomes:
-            printer.result(labelled("fail-if", f"{one.label:<7} {one.text}"))
+            for line in gate_lines(one, with_passed=found.timing is not Timing.SEPARATE):
+                printer.result(line)
     if markdown is not None:
         _write(markdown, comparison_markdown(found, outcomes), "--markdown")
     if html is not None:

@@ -21,9 +21,10 @@ from swarmproof.records.breakdown.table import MAX_STAGES, Breakdown
 from swarmproof.records.run_directory import write_atomically
 from swarmproof.report.causes.split import split_of
 from swarmproof.report.changes.cells import Grid, grid_of
+from swarmproof.report.comparison.change import NameOutcome
 from swarmproof.report.comparison.changed_ends import CHANGED_END_COLUMNS, changed_end_rows
 from swarmproof.report.comparison.compared_metrics import metric_rows
-from swarmproof.report.comparison.comparing import HONESTY, Comparison
+from swarmproof.report.comparison.comparing import Comparison
 from swarmproof.report.comparison.figures import beside_baseline, shown_figure
 from swarmproof.report.comparison.gate import FAILED, KEPT, UNKNOWN, Outcome, read_change
 from swarmproof.report.comparison.several_text import pair_rows
@@ -175,7 +176,7 @@ def comparison_markdown(found: Comparison, outcomes: Sequence[Outcome]) -> str:
         table(("metric", "figure", "A", "B", "B / A", "B is"), metrics),
         table(("ledger", "A", "B"), found.ledgers),
         fenced(found.published_notes),
-        HONESTY if rows else "",
+        found.about if rows else "",
     ]
     return _joined(parts)
 
@@ -187,16 +188,17 @@ def _measured(outcome: Outcome, found: Comparison) -> str:
     names = change.operation, selector and selector.name
     is_time = all(metric.is_time for metric in found.metrics if metric.name in names)
 
-    def figures(base: float | None, run: float | None) -> str:
-        if base is None or run is None:
+    def figures(of: Outcome | NameOutcome) -> str:
+        if of.base is None or of.run is None:
             return "not measured in both runs"
-        return f"{shown_figure(change, run, is_time=is_time)}, {beside_baseline(change, base, run, is_time=is_time)}"
+        compared = beside_baseline(change, of.base, of.run, of.interval, is_time=is_time)
+        return f"{shown_figure(change, of.run, is_time=is_time)}, {compared}"
 
     if not (selector and selector.is_each and outcome.names):
         worse = name_some([public(one.name) for one in outcome.names], _MOST_NAMES)
-        return figures(outcome.base, outcome.run) + f"; clearly worse: {worse}" * bool(worse)
+        return figures(outcome) + f"; clearly worse: {worse}" * bool(worse)
     unmet = [one for word in (FAILED, UNKNOWN) for one in outcome.names if one.outcome == word]
-    clauses = [f"{public(one.name)}: {figures(one.base, one.run)}" for one in unmet]
+    clauses = [f"{public(one.name)}: {figures(one)}" for one in unmet]
     kept = sum(one.outcome == KEPT for one in outcome.names)
     return "; ".join(filter(None, [some_clauses(clauses, _MOST_NAMES), f"{kept} of {len(outcome.names)} names passed"]))
 

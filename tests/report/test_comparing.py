@@ -7,14 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.records.measurements.histogram import Histogram
-from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report.comparison.comparing import HONESTY, compare
+from swarmproof.report.comparison.comparing import compare
+from swarmproof.report.comparison.estimates import HIGHER, LOWER, TOO_FEW, WITHIN
 from swarmproof.report.comparison.several_html import comparison_page, trend_page
 from swarmproof.report.comparison.several_text import comparison_lines, trend_lines
 from swarmproof.report.comparison.trend_of_runs import trend_of
-from swarmproof.report.comparison.variation import HIGHER, LOWER, TOO_FEW, WITHIN, difference, rank_z, stretches
 from swarmproof.report.contents import read_contents
 from tests.report.comparison.loaded_runs import S, loaded_run
 
@@ -44,18 +42,6 @@ def test_a_percentile_that_few_samples_reach_is_not_judged(tmp_path: Path) -> No
     assert says(a, b, "p99.9") == TOO_FEW
     short = loaded_run(tmp_path, 3, seconds=6)
     assert says(a, short, "p50") == TOO_FEW
-
-
-def test_ranks_that_do_not_overlap_are_as_far_apart_as_can_be() -> None:
-    assert rank_z([1, 2, 3, 4, 5], [6, 7, 8, 9, 10]) == pytest.approx(2.611, abs=0.001)
-    assert rank_z([6, 7, 8, 9, 10], [1, 2, 3, 4, 5]) == pytest.approx(-2.611, abs=0.001)
-    assert rank_z([1, 1, 1, 1, 1], [1, 1, 1, 1, 1]) == 0.0
-
-
-def test_a_store_without_anything_has_no_stretches() -> None:
-    assert stretches(LatencyStore(), None, 50) == []
-    assert difference(LatencyStore(), LatencyStore(), None, 50) == TOO_FEW
-    assert Histogram().percentile_us(50) == 0.0
 
 
 def test_what_differed_is_named_and_what_always_differs_is_not(tmp_path: Path) -> None:
@@ -109,7 +95,7 @@ def test_a_comparison_reads_as_lines(tmp_path: Path) -> None:
     assert "VALID  demo, seed 1" in text
     assert "first acknowledged write       0.40 / 0.50 / 0.60 s (3 faults)  –" in text
     assert "durability  –  invalid" in text
-    assert HONESTY in text
+    assert "90% intervals" in text
 
 
 class _Tags(HTMLParser):

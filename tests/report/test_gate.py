@@ -48,7 +48,7 @@ def test_two_runs_of_the_same_server_never_fail(same: list[Contents]) -> None:
     found = [one for a in same for b in same if a is not b for one in judge_changes(limits, a, b)]
     exceeded = [one for one in found if read_change(one.limit).exceeded(one.base, one.run)]
     assert {one.outcome for one in found if one not in exceeded} == {KEPT}
-    assert {one.outcome for one in exceeded} == {KEPT, UNKNOWN}
+    assert {one.outcome for one in exceeded} == {UNKNOWN}
 
 
 @pytest.mark.parametrize(
@@ -56,11 +56,12 @@ def test_two_runs_of_the_same_server_never_fail(same: list[Contents]) -> None:
     [
         ([50, 100, 150, 200, 100], [50, 100, 150, 200, 200], UNKNOWN),
         ([50, 100, 150] * 4, [50, 100, 150] * 3 + [50, 350, 400], UNKNOWN),
-        ([50, 100, 150] * 4, [80, 130, 160] * 4, UNKNOWN),
-        ([50, 100, 150] * 4, [100, 100, 150] * 4, KEPT),
+        ([50, 100, 150] * 4, [80, 130, 190] * 4, FAILED),
+        ([50, 100, 150] * 4, [100, 100, 150] * 4, UNKNOWN),
+        ([50, 100, 150] * 4, [150, 50, 110] * 4, KEPT),
     ],
 )
-def test_an_excess_passes_only_if_the_intervals_show_it_to_be_noise(base, run, expected):
+def test_an_excess_never_passes_and_fails_only_if_the_periods_confirm_it(base, run, expected):
     assert outcome("mean > +10%", with_times(base), with_times(run)) == expected
 
 
@@ -79,14 +80,14 @@ def with_outage(kind, outage_s):
     return Contents(RunDirectory(Path("run")), latency=store)
 
 
-@pytest.mark.parametrize(("before_s", "after_s"), [(0, 2), (0, 11), (3, 8)])
+@pytest.mark.parametrize(("before_s", "after_s", "expected"), [(0, 2, UNKNOWN), (3, 8, UNKNOWN), (0, 19, FAILED)])
 @pytest.mark.parametrize(
     ("kind", "limit"),
     [("errors", "fail_ratio > +1%"), ("slow", "p99 > +10%"), ("slow", "mean > +10%"), ("silent", "rate < -5%")],
 )
-def test_an_outage_is_not_noise(kind, limit, before_s, after_s):
+def test_an_outage_never_passes_and_a_long_one_fails(kind, limit, before_s, after_s, expected):
     base, run = with_outage(kind, before_s), with_outage(kind, after_s)
-    assert [outcome(limit, base, run), outcome(limit, run, base), outcome(limit, run, run)] == [FAILED, KEPT, KEPT]
+    assert [outcome(limit, base, run), outcome(limit, run, base), outcome(limit, run, run)] == [expected, KEPT, KEPT]
 
 
 def test_one_twice_as_slow_fails_every_time(same: list[Contents]) -> None:

@@ -1,5 +1,6 @@
 """A limit of `compare --fail-if`, and its outcome."""
 
+import math
 import re
 from dataclasses import asdict, dataclass
 from typing import Any, Final
@@ -50,6 +51,15 @@ class Change:
 
 
 @dataclass(frozen=True, slots=True)
+class Interval:
+    """A measured change and its ends, in the unit of `Change.by`. Each may be infinite."""
+
+    change: float
+    low: float
+    high: float
+
+
+@dataclass(frozen=True, slots=True)
 class NameOutcome:
     """What became of a limit for one request name. `text` follows the name, and `count` is [base, run]."""
 
@@ -59,6 +69,9 @@ class NameOutcome:
     base: float | None
     run: float | None
     count: tuple[int, int]
+    interval: Interval | None = None
+    #: For a name of paired runs that was not compared: whether a longer load would change that.
+    is_awaited: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,6 +85,7 @@ class Outcome:
     run: float | None = None
     #: For `*`, all names. For a limit without a name, those that got clearly worse.
     names: tuple[NameOutcome, ...] = ()
+    interval: Interval | None = None
 
     @property
     def label(self) -> str:
@@ -79,7 +93,15 @@ class Outcome:
         return "passed" if self.outcome == KEPT else self.outcome
 
     def to_json(self) -> dict[str, Any]:
-        return {key: value for key, value in asdict(self).items() if value or key != "names"}
+        return asdict(self, dict_factory=_json_object)
+
+
+def _json_object(fields: list[tuple[str, Any]]) -> dict[str, Any]:
+    return {
+        key: None if value in (math.inf, -math.inf) else value
+        for key, value in fields
+        if key != "is_awaited" and (value or key not in ("names", "interval"))
+    }
 
 
 def read_change(text: str) -> Change:

@@ -1,15 +1,13 @@
 """The metrics and groups of two runs side by side."""
 
-import itertools
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from swarmproof.judge.checks.performance.measuring import metric_figure
-from swarmproof.judge.limit_language.statistics import Statistic, statistic_named
-from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.judge.limit_language.statistics import statistic_named
 from swarmproof.records.measurements.metric_store import MetricInfo
-from swarmproof.report.comparison.variation import LEAST_STRETCH_S, LEAST_STRETCHES, MOST_STRETCHES, ranked
+from swarmproof.report.comparison.estimates import Estimator
+from swarmproof.report.comparison.figures import with_ends
 from swarmproof.report.numbers import count
 from swarmproof.report.topics.metrics import label, selected, shown
 
@@ -19,13 +17,15 @@ _OF_NUMBERS: Final = ("mean", "p5", "p50", "p95")
 
 @dataclass(slots=True)
 class Figure:
-    """Times are in seconds; `ratio` is b / a. `says` is a word of swarmproof.report.comparison.variation."""
+    """Times are in seconds; the other fields are those of `Estimate.row`."""
 
     name: str
     a: float | None
     b: float | None
     ratio: float | None
     says: str
+    low: float | None = None
+    high: float | None = None
 
 
 @dataclass(slots=True)
@@ -45,8 +45,9 @@ def are_alike(one: MetricInfo, other: MetricInfo) -> bool:
     return (one.unit, one.kind) == (other.unit, other.kind)
 
 
-def compared_metrics(a: LatencyStore, b: LatencyStore) -> tuple[list[MetricPair], list[str]]:
+def compared_metrics(runs: Estimator) -> tuple[list[MetricPair], list[str]]:
     """Return the metrics that both runs have, and notes about the others that a short table would show."""
+    a, b = runs.stores
     brief = {info.name for store in (a, b) for info in selected(store.metrics)}
     pairs, notes = [], []
     for info in a.metrics.all():
@@ -59,33 +60,14 @@ def compared_metrics(a: LatencyStore, b: LatencyStore) -> tuple[list[MetricPair]
         figures = []
         for statistic in map(statistic_named, _OF_TIMES if info.is_time else _OF_NUMBERS):
             # As for an upper limit: a group whose slow blocks now fail has not become faster.
-            first, second = (metric_figure(values, statistic, 0, is_upper_limit=True) for values in (ours, theirs))
-            ratio = round(second / first, 4) if first is not None and second is not None and first > 0 else None
-            says = ranked(*(metric_stretches(store, info.name, statistic, is_upper_limit=True) for store in (a, b)))
-            figures.append(Figure(statistic.name, first, second, ratio, says))
+            found = runs.of_metric(statistic, (info.name, info.name), is_upper_limit=True)
+            figures.append(Figure(statistic.name, found.base, found.run, *found.row()))
         counts, failed = [ours.complete.count, theirs.complete.count], [ours.failed, theirs.failed]
         pairs.append(MetricPair(info.name, label(info), info.is_time, info.name in brief, counts, failed, figures))
     for side, store, opposite in (("A", a, b), ("B", b, a)):
         if names := [one.name for one in selected(store.metrics) if opposite.metrics.get(one.name) is None]:
             notes.append(f"metrics only in {side}: {', '.join(names)}")
     return pairs, notes
-
-
-def metric_stretches(
-    store: LatencyStore, name: str, statistic: Statistic, *, is_upper_limit: bool = False
-) -> list[float]:
-    """Return the figure in as many equal stretches of the load as hold enough values; [] if too few do."""
-    first, last = store.span().whole_seconds()
-    for number in range(min(MOST_STRETCHES, (last - first) // LEAST_STRETCH_S), LEAST_STRETCHES - 1, -1):
-        found = []
-        for start, end in itertools.pairwise(first + (last - first) * place // number for place in range(number + 1)):
-            values = store.metrics.values(name, [(start, end)])
-            if values.complete.count + (values.failed if statistic.counts_failures else 0) < statistic.least_samples:
-                break
-            found.append(metric_figure(values, statistic, end - start, is_upper_limit=is_upper_limit) or 0.0)
-        else:
-            return found
-    return []
 
 
 def metric_rows(pairs: Sequence[MetricPair]) -> Iterator[list[str]]:
@@ -96,4 +78,5 @@ def metric_rows(pairs: Sequence[MetricPair]) -> Iterator[list[str]]:
             yield ["", "failed", *map(count, pair.failed), "", ""]
         for one in pair.figures:
             both = (shown(value, is_time=pair.is_time) for value in (one.a, one.b))
-            yield ["", one.name, *both, "–" if one.ratio is None else f"{one.ratio:.2f} x", one.says]
+            ratio = "–" if one.ratio is None else f"{one.ratio:.2f} x"
+            yield ["", one.name, *both, ratio, with_ends(one.says, one.low, one.high)]

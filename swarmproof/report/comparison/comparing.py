@@ -6,13 +6,14 @@ from typing import Any, Final
 
 from swarmproof.core.listing import name_some
 from swarmproof.core.redaction import HIDDEN
+from swarmproof.judge.limit_language.statistics import statistic_named
 from swarmproof.judge.outages.recovery import WORDS
 from swarmproof.records.histories.ledgers import LEDGER
-from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.report.comparison.changed_ends import ChangedEnds, changed_ends
 from swarmproof.report.comparison.compared_metrics import MetricPair, compared_metrics
+from swarmproof.report.comparison.estimates import Estimator
 from swarmproof.report.comparison.load_settings import NOT_SET, Setting, load_settings, option_settings
-from swarmproof.report.comparison.variation import difference
+from swarmproof.report.comparison.periods import Timing, timing_of
 from swarmproof.report.contents import Contents, start_time
 from swarmproof.report.json_values import is_number
 from swarmproof.report.ledgers import compared_ledgers
@@ -28,10 +29,12 @@ _MOST_DIFFERENCES: Final = 40
 #: The keys of `RunInfo.setup`, in a sentence.
 _SETUP_WORDS: Final = {"plan": "plan", "seed": "seed", "versions": "versions", "host": "machine"}
 
-HONESTY: Final = (
-    "higher, lower: the difference exceeds the variation within each run (rank test, 1 %); "
-    "repeat the runs to confirm it"
-)
+#: What the intervals in a table mean.
+_ABOUT: Final = {
+    Timing.SEPARATE: "the 90% intervals come from the variation within each run, and miss any change of the machine",
+    Timing.SIMULTANEOUS: "ratios and their 90% intervals compare the same seconds of both builds",
+    Timing.IN_TURNS: "ratios and their 90% intervals compare neighbouring turns of both builds",
+}
 
 
 @dataclass(slots=True)
@@ -45,13 +48,15 @@ class Difference:
 
 @dataclass(slots=True)
 class Percentile:
-    """In microseconds; ``ratio`` is b / a. ``says`` is a word of swarmproof.report.comparison.variation."""
+    """In microseconds; the other fields are those of `Estimate.row`."""
 
     name: str
     a_us: float
     b_us: float
     ratio: float | None
     says: str
+    low: float | None = None
+    high: float | None = None
 
 
 @dataclass(slots=True)
@@ -88,6 +93,11 @@ class Comparison:
     #: What a file for CI has in place of `notes`.
     published_notes: list[str] = field(default_factory=list)
     changed_ends: list[ChangedEnds] = field(default_factory=list)
+    timing: Timing = Timing.SEPARATE
+
+    @property
+    def about(self) -> str:
+        return _ABOUT[self.timing]
 
     @property
     def sameness(self) -> str:
@@ -99,7 +109,7 @@ class Comparison:
     def to_json(self) -> dict[str, Any]:
         optional = ("ledgers", "metrics", "changed_ends")
         values = {key: value for key, value in asdict(self).items() if key != "published_notes"}
-        return {key: value for key, value in values.items() if value or key not in optional} | {"about": HONESTY}
+        return {key: value for key, value in values.items() if value or key not in optional} | {"about": self.about}
 
 
 def compare(a: Contents, b: Contents) -> Comparison:
@@ -113,14 +123,15 @@ def compare(a: Contents, b: Contents) -> Comparison:
     for label, contents in (("A", a), ("B", b)):
         results = (result for check in contents.stored.checks for result in check.limits.with_default)
         notes += [f"{label} missed a threshold: {result.text}" for result in results if result.holds is False]
-    metrics, about_both = compared_metrics(a.latency, b.latency)
+    runs = Estimator(a, b)
+    metrics, about_both = compared_metrics(runs)
     if not common:
         about_both.insert(0, "the runs have no operation in common, so there are no percentiles to compare")
     return Comparison(
         identity(a),
         identity(b),
         list(differences(a, b)),
-        [_pair(a.latency, b.latency, name) for name in names],
+        [_pair(runs, name) for name in names],
         [name for name in ours if name not in theirs],
         [name for name in theirs if name not in ours],
         _recovery(a, b),
@@ -131,6 +142,7 @@ def compare(a: Contents, b: Contents) -> Comparison:
         _compared(a, b),
         [*_published_notes("A", a), *_published_notes("B", b), *map(public, about_both)],
         changed_ends=list(changed_ends(a, b).values()),
+        timing=timing_of(a, b),
     )
 
 
@@ -225,7 +237,8 @@ def _flat(value: Any, prefix: str = "") -> dict[str, str]:
     return {key: text for part in nested for key, text in part.items()}
 
 
-def _pair(a: LatencyStore, b: LatencyStore, name: str | None) -> OperationPair:
+def _pair(runs: Estimator, name: str | None) -> OperationPair:
+    a, b = runs.stores
     ours, theirs = a.summary(name), b.summary(name)
     pair = OperationPair(
         "all" if name is None else name,
@@ -238,8 +251,8 @@ def _pair(a: LatencyStore, b: LatencyStore, name: str | None) -> OperationPair:
     before, after = a.histogram(name), b.histogram(name)
     for label, percent in PERCENTILES.items():
         first, second = before.percentile_us(percent), after.percentile_us(percent)
-        says = difference(a, b, name, percent)
-        pair.percentiles.append(Percentile(label, first, second, _ratio(first, second), says))
+        found = runs.of_requests(statistic_named(label), (name, name))
+        pair.percentiles.append(Percentile(label, first, second, *found.row()))
     return pair
 
 

@@ -30,8 +30,7 @@ from swarmproof.report.comparison.busy_machine import added_by_machine_s
 from swarmproof.report.comparison.change import FAILED, KEPT, Change, Outcome
 from swarmproof.report.comparison.diverted_runs import changed_ends_text, redirects_text
 from swarmproof.report.comparison.each_name import fails_more
-from swarmproof.report.comparison.excess import judge_figures, share_noise
-from swarmproof.report.comparison.figures import counted_outcomes
+from swarmproof.report.comparison.figures import counted_outcomes, share_noise
 from swarmproof.report.comparison.selected_runs import Selected, as_limit, has_doubtful_samples, selected
 from swarmproof.report.comparison.stalled_runs import LATENESS_ERROR, figure_without_stalls, lateness_in
 from swarmproof.report.comparison.waiting_runs import folded_names_text, open_waits_text, untimed_calls_text
@@ -193,11 +192,6 @@ class ComparedName(_TwoFigures, OfComparedName):
     def why_folded_names_matter(self) -> str:
         change, _, run = self.runs
         return folded_names_text(change, self.baseline or 0.0, self.request, run)
-
-    def why_chance_matters(self) -> str:
-        is_excused_as_noise = self.runs.change.exceeded(self.baseline or 0.0, self.measured or 0.0)
-        fails_alone = is_excused_as_noise and judge_figures(*self.runs).outcome == FAILED
-        return "among so many names that may be chance" if fails_alone else ""
 
     def why_lost_requests_matter(self) -> str:
         change, base, run = self.runs

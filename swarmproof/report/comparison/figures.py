@@ -10,7 +10,7 @@ from swarmproof.judge.limit_language.phases import seconds_with_requests
 from swarmproof.judge.limit_language.statistics import Statistic
 from swarmproof.records.measurements.histogram import Histogram
 from swarmproof.records.measurements.latency import CANCELLED, LatencyStore
-from swarmproof.report.comparison.change import Change
+from swarmproof.report.comparison.change import Change, Interval
 from swarmproof.report.numbers import in_words
 from swarmproof.report.topics.metrics import shown
 
@@ -66,11 +66,29 @@ def shown_figure(change: Change, value: float, *, is_time: bool) -> str:
     return in_words(value) if is_time and value >= 0 else shown(value, is_time=is_time)
 
 
-def beside_baseline(change: Change, base: float, measured: float, *, is_time: bool) -> str:
+def beside_baseline(
+    change: Change, base: float, measured: float, interval: Interval | None = None, *, is_time: bool
+) -> str:
+    """Such as "baseline 40 ms (+24.0%, between +15.2% and +33.1%)". A share changes by percentage points."""
     was = f"baseline {shown_figure(change, base, is_time=is_time)}"
-    if change.statistic.is_ratio or not base:
+    if not (base or change.statistic.is_ratio):
         return was
-    return f"{was} ({(measured - base) / abs(base):+.1%})"
+    if interval is None:
+        return was if change.statistic.is_ratio else f"{was} ({(measured - base) / abs(base):+.1%})"
+    form = "+.2%" if change.statistic.is_ratio else "+.1%"
+    low, high = (f"{end:{form}}" if math.isfinite(end) else "" for end in (interval.low, interval.high))
+    ends = f"between {low} and {high}" if low and high else f"at least {low}" if low else high and f"at most {high}"
+    return f"{was} ({', '.join(filter(None, [f'{interval.change:{form}}', ends]))})"
+
+
+def with_ends(says: str, low: float | None, high: float | None) -> str:
+    """Return the last cell of a table's row, such as "higher (1.15 to 1.33 x)"."""
+    return says if low is None or high is None else f"{says} ({low:.2f} to {high:.2f} x)"
+
+
+def share_noise(share: float, sizes: Sequence[int]) -> float:
+    """Return the standard deviation of the difference between two shares of independent requests."""
+    return math.sqrt(share * (1 - share) * sum(1 / size for size in sizes))
 
 
 def whole_figure(statistic: Statistic, store: LatencyStore, name: str | None) -> float | None:

@@ -1,7 +1,7 @@
 """`swarmproof compare BASE RUN --fail-if 'p99 > +10%'`: is a run worse than another by more than a limit?
 
-`swarmproof.report.comparison.excess` compares the figures, and `each_name` has the rules for `*`. The judge's table of
-doubts then decides whether the outcome stands.
+`estimates` gives the interval of each change, `excess` holds it against the limit, and `each_name` has the rules for
+`*`. The judge's table of doubts then decides whether the outcome stands.
 
 No limit passes on a run that is invalid or unproven, or on figures that its failures may have flattered.
 """
@@ -17,7 +17,6 @@ from swarmproof.judge.checks.performance.doubts import Outcome as Standing
 from swarmproof.judge.limit_language.limit_names import REQUEST_PREFIX, find_metric, name_note
 from swarmproof.judge.limit_language.selector_syntax import EACH, parse_selector
 from swarmproof.judge.limit_language.selectors import each_name
-from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.report.comparison.change import (
     FAILED,
     KEPT,
@@ -30,6 +29,7 @@ from swarmproof.report.comparison.change import (
 )
 from swarmproof.report.comparison.doubts import ComparedEach, ComparedLimit, ComparedName
 from swarmproof.report.comparison.each_name import NEW, RARE, EachName, listed
+from swarmproof.report.comparison.estimates import Estimator
 from swarmproof.report.comparison.excess import judge_figures, why_too_short
 from swarmproof.report.comparison.selected_runs import (
     Selected,
@@ -84,7 +84,10 @@ def _judge_change(change: Change, base: Contents, run: Contents, limited: Set[st
     is_each = is_of_each_name(change, (base.latency, run.latency))
 
     def judge(runs: Selected) -> Outcome:
-        return _judge_each(*runs, {None} if is_limited else limited) if is_each else judge_figures(*runs)
+        estimator = Estimator(runs.base, runs.run)
+        if is_each:
+            return _judge_each(runs.change, estimator, {None} if is_limited else limited)
+        return judge_figures(runs.change, estimator)
 
     if why := why_unanswerable(change, base, run):
         found = Outcome(change.text, UNKNOWN, f"{change.text}: {why}")
@@ -97,11 +100,12 @@ def _judge_change(change: Change, base: Contents, run: Contents, limited: Set[st
         decision = decide(ComparedLimit(standing, found.run, runs, judge, found.base, is_limited), Caller.COMPARE)
     found = _unknown_if(found, "; ".join(why.text for why in decision.messages))
     found = replace(found, text=found.text + name_note(run.latency, change.operation))
-    return _with_worse_names(change, found, base.latency, run.latency)
+    return _with_worse_names(change, found, Estimator(base, run))
 
 
-def _judge_each(change: Change, base: Contents, run: Contents, limited: Set[str | None]) -> Outcome:
+def _judge_each(change: Change, estimator: Estimator, limited: Set[str | None]) -> Outcome:
     """A name passes only if a limit on it alone would pass, or would lack nothing but requests."""
+    base, run = estimator.base, estimator.run
 
     def review(found: NameOutcome) -> NameOutcome:
         if found.outcome in (UNKNOWN, NEW) or not found.count[1]:
@@ -113,26 +117,24 @@ def _judge_each(change: Change, base: Contents, run: Contents, limited: Set[str 
         why = decide(reading, Caller.COMPARE).why
         return replace(found, outcome=UNKNOWN, text=f"{found.text}, but {why.text}") if why else found
 
-    for which, contents in (("base", base), ("run", run)):
-        if why := why_too_short(change.statistic, which, contents.latency):
-            return Outcome(change.text, UNKNOWN, f"{change.text}: too little data; {why}")
-    stores = base.latency, run.latency
-    return EachName(change, *stores, compared_names(change, stores)).outcome(review)
+    if why := why_too_short(change.statistic, estimator):
+        return Outcome(change.text, UNKNOWN, f"{change.text}: too little data; {why}")
+    return EachName(change, estimator, compared_names(change, estimator.stores)).outcome(review)
 
 
 def _unknown_if(found: Outcome, why: str) -> Outcome:
     return replace(found, outcome=UNKNOWN, text=f"{found.text}; {why}") if why else found
 
 
-def _with_worse_names(change: Change, found: Outcome, base: LatencyStore, run: LatencyStore) -> Outcome:
+def _with_worse_names(change: Change, found: Outcome, runs: Estimator) -> Outcome:
     """A limit on all requests can hide one name. Its median needs fewer requests than other times do."""
     if change.operation is not None or change.statistic.is_of_outages:
         return found
-    if len(names := sorted({*each_name(base), *each_name(run)})) < 2:
+    if len(names := sorted({name for store in runs.stores for name in each_name(store)})) < 2:
         return found
     worse: dict[str, NameOutcome] = {}
     for metric in dict.fromkeys([change.metric, "p50" if change.statistic.is_ordered else change.metric]):
-        for one in EachName(replace(change, metric=metric), base, run, names).worse():
+        for one in EachName(replace(change, metric=metric), runs, names).worse():
             worse.setdefault(one.name, replace(one, text=f"{metric} {one.text}"))
     if not worse:
         return found

@@ -8,7 +8,7 @@ from swarmproof.core.listing import and_more
 from swarmproof.records.measurements.latency import RESPONSE
 from swarmproof.report.comparison.changed_ends import CHANGED_END_COLUMNS, changed_end_rows
 from swarmproof.report.comparison.compared_metrics import metric_rows
-from swarmproof.report.comparison.comparing import HONESTY, Comparison
+from swarmproof.report.comparison.comparing import Comparison
 from swarmproof.report.comparison.several_text import pair_rows, spread_of, trend_table
 from swarmproof.report.comparison.trend_of_runs import Trend
 from swarmproof.report.contents import Contents
@@ -38,7 +38,7 @@ def comparison_page(found: Comparison, a: Contents, b: Contents) -> str:
         operations=[row for pair in found.operations for row in pair_rows(pair)],
         ends=(CHANGED_END_COLUMNS, changed_end_rows(found.changed_ends)),
         metrics=list(metric_rows(found.metrics)),
-        caveat=HONESTY,
+        caveat=found.about,
         recovery=[[row["words"], *(spread_of(row[run], row["figure"]) for run in "ab")] for row in found.recovery],
         checks=[[row["check"], _verdict(row, "a"), _verdict(row, "b")] for row in found.checks],
         differences=[[entry.what, entry.a, entry.b] for entry in found.differences],

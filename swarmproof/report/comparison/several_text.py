@@ -1,20 +1,26 @@
 """Comparisons and trends as plain lines for a terminal or a log."""
 
+import textwrap
 from typing import Final
 
 from swarmproof.core.labels import labels_text
 from swarmproof.core.listing import and_more
+from swarmproof.core.redaction import redact
 from swarmproof.judge.outages.recovery import bound_over_faults
 from swarmproof.report.changes.cells import time_text
+from swarmproof.report.comparison.change import KEPT, Outcome
 from swarmproof.report.comparison.changed_ends import CHANGED_END_COLUMNS, changed_end_rows
 from swarmproof.report.comparison.compared_metrics import metric_rows
-from swarmproof.report.comparison.comparing import HONESTY, Comparison, OperationPair, Percentile
+from swarmproof.report.comparison.comparing import Comparison, OperationPair, Percentile
+from swarmproof.report.comparison.figures import with_ends
 from swarmproof.report.comparison.trend_of_runs import RunRow, Trend
 from swarmproof.report.numbers import count, duration, rate
+from swarmproof.report.text.lines import labelled
 
 #: The part of the table of names that fits a terminal. `--json` has all of it.
 _MOST_NAMES: Final = 20
 _MOST_RUNS: Final = 10
+_CONSOLE_WIDTH: Final = 120
 
 
 def comparison_lines(found: Comparison) -> list[str]:
@@ -38,8 +44,20 @@ def comparison_lines(found: Comparison) -> list[str]:
     lines += _differences(found)
     lines += [f"note    {note}" for note in found.notes]
     if found.operations:
-        lines += ["", HONESTY]
+        lines += ["", found.about]
     return lines
+
+
+def gate_lines(outcome: Outcome, *, with_passed: bool) -> list[str]:
+    """The outcome of a limit, in one line if it fits and otherwise by clause. `with_passed` lists those names too."""
+    head = labelled("fail-if", f"{outcome.label:<7} ")
+    clauses = [text] if len(head + (text := redact(outcome.text))) <= _CONSOLE_WIDTH else text.split("; ")
+    clauses += [
+        redact(f"passed: {one.name} {one.text}") for one in outcome.names if with_passed and one.outcome == KEPT
+    ]
+    wrapper = textwrap.TextWrapper(_CONSOLE_WIDTH - len(head), subsequent_indent="  ", break_on_hyphens=False)
+    first, *rest = (line for clause in clauses for line in wrapper.wrap(clause))
+    return [head + first, *(" " * len(head) + line for line in rest)]
 
 
 def _differences(found: Comparison) -> list[str]:
@@ -73,7 +91,10 @@ def pair_rows(pair: OperationPair) -> list[list[str]]:
     for name, numbers in (("failed", pair.failed), ("unknown", pair.unknown)):
         if any(numbers):
             rows.append(["", name, count(numbers[0]), count(numbers[1]), "", ""])
-    return rows + [["", one.name, *_both(pair, one), times(one.ratio), one.says] for one in pair.percentiles]
+    return rows + [
+        ["", one.name, *_both(pair, one), times(one.ratio), with_ends(one.says, one.low, one.high)]
+        for one in pair.percentiles
+    ]
 
 
 def _both(pair: OperationPair, one: Percentile) -> list[str]:

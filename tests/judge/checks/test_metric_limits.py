@@ -18,6 +18,7 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.comparison import gate
 from swarmproof.report.comparison.compared_metrics import compared_metrics
 from swarmproof.report.comparison.comparing import compare
+from swarmproof.report.comparison.estimates import Estimator
 from swarmproof.report.comparison.several_html import comparison_page
 from swarmproof.report.comparison.several_text import comparison_lines
 from swarmproof.report.contents import Contents
@@ -258,7 +259,7 @@ def test_rounding_does_not_hide_a_miss(text: str, value: float, shown: str) -> N
 def test_slow_failures_do_not_make_a_group_look_faster() -> None:
     base = add(run(), "g", [1] * 50 + [3] * 50, (TIME, GROUP, COMPLETE))
     worse = add(add(run(), "g", [1] * 50, (TIME, GROUP, COMPLETE)), "g", [9] * 50, (TIME, GROUP, FAILED))
-    (pair,), _ = compared_metrics(base, worse)
+    (pair,), _ = compared_metrics(Estimator(contents(base), contents(worse)))
     assert (pair.figures[0].a, pair.figures[0].b) == (2, 5)
 
 

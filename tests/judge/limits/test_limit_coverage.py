@@ -153,7 +153,7 @@ def test_a_gate_does_not_pass_a_run_that_fails_as_much_as_its_base(tmp_path):
 
 @pytest.mark.parametrize(
     ("limit", "seconds", "silent", "figures"),
-    [("p50", 8, (), "for 8 s"), ("p99", 30, (), "has 600"), ("p50", 30, range(200, 400), "has 0 from 12 s to 18 s")],
+    [("p50", 8, (), "for 8 s"), ("p99", 20, (), "has 400"), ("p50", 30, range(200, 400), "from 12 s to 18 s")],
 )
 def test_an_inconclusive_gate_names_what_is_lacking(limit, seconds, silent, figures):
     runs = [Contents(RunDirectory(Path("run"))) for _ in range(2)]

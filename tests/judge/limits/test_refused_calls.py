@@ -60,7 +60,7 @@ def test_they_abort_a_run_and_fail_a_step_of_a_search(name, count):
 @pytest.mark.parametrize(
     ("change", "name", "outcome"),
     [
-        ("fail_ratio > +1%", "GET /cart", gate.FAILED),
+        ("fail_ratio > +1%", "GET /cart", gate.UNKNOWN),  # all in one second, so one observation
         ("fail_ratio > +20%", "GET /cart", gate.KEPT),
         ("fail_ratio{/items} > +1%", "GET /cart", gate.KEPT),
         ("fail_ratio{/items} > +1%", UNNAMED, gate.UNKNOWN),

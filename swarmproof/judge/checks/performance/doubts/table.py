@@ -471,12 +471,6 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
         omitted=_ONLY_COMPARE,
     ),
     Doubt(
-        "chance-among-names", Cause.RUNS, _MET, OfComparedName,
-        lambda on: on.why_chance_matters(),
-        "A name of `{*}` would fail a limit of its own, but among so many names that may be chance.",
-        omitted=_ONLY_COMPARE,
-    ),
-    Doubt(
         "name-lost-requests", Cause.RUNS, _MET | _UNMEASURED, OfComparedName,
         lambda on: on.why_lost_requests_matter(),
         "A name of `{*}`, even a rare one, has more refused calls or failures in the run than chance explains.",
