@@ -26,9 +26,11 @@ FALSE_ALARMS: Final = 0.025
 # others would be as valid. Each bet has the most that it stakes, and how fast its stake grows with the score.
 _STAKES: Final = np.array([0.95, 0.95, 0.95, 0.6]).reshape(-1, 1, 1)
 _GAINS: Final = np.array([0.4, 1.0, 3.0, 1.5]).reshape(-1, 1, 1)
-#: A single figure is scored by its distance from the limit, on these scales. The gentle ones let a few large excesses
-#: outweigh many near misses, as in an outage.
+#: A figure is scored by its distance from the limit, on these scales. The gentle ones let a few large excesses outweigh
+#: many near misses, as in an outage.
 _STEEPNESSES: Final = np.array([2.0, 20.0, 2000.0]).reshape(-1, 1)
+#: Where a period has several values, this share of the wealth is bet on their ranks, which outliers do not disturb.
+_ON_RANKS: Final = 0.8
 #: The share of the wealth that runs without a common time bet on not overlapping at all.
 _ON_SEPARATION: Final = 0.25
 
@@ -40,7 +42,7 @@ _BISECTIONS: Final = 16
 
 @dataclass(frozen=True, slots=True)
 class Observations:
-    """One row for each period. A row has the figure of that period, or several values that stand for its samples."""
+    """One row for each period. A row has the figure of that period, or its samples as a few values in order."""
 
     base: Floats
     run: Floats
@@ -92,18 +94,26 @@ def _wealth(observed: Observations, change: float, sign: int, *, is_paired: bool
     Paired runs are followed while they grow, so their greatest wealth counts, and what is once rejected stays so.
     """
     allowed, run = sign * observed.allowed(change), sign * observed.run - observed.blur
+    middle = slice((run.shape[1] - 1) // 2, run.shape[1] // 2 + 1)
+    limits, figures = allowed[:, middle].mean(axis=1), run[:, middle].mean(axis=1)
+    scale = 1.0 if observed.is_additive else np.maximum(np.abs(figures) + np.abs(limits), np.finfo(float).tiny)
+    distances = np.tanh(_STEEPNESSES * (figures - limits) / scale)
     if run.shape[1] > 1:
         ranks = np.sign(run[:, :, np.newaxis] - allowed[:, np.newaxis, :]).mean(axis=(1, 2))
-        scores = (ranks * observed.weights)[np.newaxis]
+        wealth = _ON_RANKS * _returns(ranks * observed.weights) + (1 - _ON_RANKS) * _returns(distances[0])
     else:
-        scale = 1.0 if observed.is_additive else np.maximum(np.abs(run) + np.abs(allowed), np.finfo(float).tiny)
-        scores = np.tanh(_STEEPNESSES * ((run - allowed) / scale).T)
-    wealth = np.cumprod(1 + _STAKES * np.tanh(_GAINS * scores), axis=2).mean(axis=(0, 1))
+        wealth = _returns(distances)
     if is_paired:
         return float(wealth.max())
     # Without a common time, any order of the two runs' periods is as likely as any other.
-    is_separated = run.mean(axis=1).min() > allowed.mean(axis=1).max()
+    is_separated = figures.min() > limits.max()
     return (1 - _ON_SEPARATION) * float(wealth[-1]) + _ON_SEPARATION * is_separated * math.comb(2 * len(run), len(run))
+
+
+def _returns(scores: Floats) -> Floats:
+    """Return the wealth after each observation, from equal bets in all ways on each row of scores."""
+    wealth: Floats = np.cumprod(1 + _STAKES * np.tanh(_GAINS * scores), axis=2).mean(axis=(0, 1))
+    return wealth
 
 
 def _last_where(holds: Callable[[float], bool]) -> float:
