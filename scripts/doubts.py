@@ -32,7 +32,7 @@ Other doubts, also `hung-tasks`, leave it undecided.
 
 ## Comparisons
 
-[`compare --fail-if`](../guides/ci.md) has these doubts too.
+[`compare --fail-if`](compare.md) has these doubts too.
 
 | Doubt | When | Overturns |
 |---|---|---|

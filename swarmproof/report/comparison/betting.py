@@ -8,7 +8,7 @@ often it is looked at. See Ramdas and others, "Game-theoretic statistics and saf
 """
 
 import math
-from collections.abc import Callable
+from bisect import bisect_left
 from dataclasses import dataclass
 from typing import Final
 
@@ -34,10 +34,8 @@ _ON_RANKS: Final = 0.8
 #: The share of the wealth that runs without a common time bet on not overlapping at all.
 _ON_SEPARATION: Final = 0.25
 
-#: Changes are searched on the scale `_FINE * sinh(x)`, which is finest around no change and reaches a factor of 1,500.
-_FINE: Final = 0.05
-_REACH: Final = 11.0
-_BISECTIONS: Final = 16
+#: The changes that an end can have. They are closest around no change, and reach a factor of 1,500.
+_CHANGES: Final = 0.05 * np.sinh(np.linspace(-11, 11, 2**15 + 1))
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,11 +66,13 @@ def rank_weight(base_size: float, run_size: float) -> float:
     return math.sqrt(3 * base_size * run_size / (base_size + run_size + 1))
 
 
-def bounds(observed: Observations, names: int, *, is_paired: bool) -> tuple[float, float]:
+def bounds(observed: Observations, names: int, *, is_paired: bool, limit: float | None = None) -> tuple[float, float]:
     """Return the least and the greatest change that the observations allow. Either may be infinite.
 
     Among many `names`, some intervals would miss zero by chance. So an end is moved back to zero unless a test that is
     corrected for their number (Bonferroni's) rejects that too.
+
+    With a `limit`, only the changes next to it are tried. That is much quicker, and puts each end on the same side.
     """
     if not (observed.is_additive or observed.base.any() or observed.run.any()):
         return 0.0, 0.0
@@ -81,7 +81,12 @@ def bounds(observed: Observations, names: int, *, is_paired: bool) -> tuple[floa
         def wealth(change: float) -> float:
             return _wealth(observed, sign * change, sign, is_paired=is_paired)
 
-        found = _last_where(lambda change: wealth(change) >= 1 / END_ERROR)
+        changes = _CHANGES
+        if limit is not None:
+            place = int(np.searchsorted(changes, sign * limit))
+            changes = changes[max(0, place - 1) : place + 2]
+        rejected = bisect_left(range(len(changes)), True, key=lambda place: wealth(changes[place]) < 1 / END_ERROR)
+        found = float(changes[rejected - 1]) if rejected else -math.inf
         return sign * found if found <= 0 or wealth(0.0) >= names / FALSE_ALARMS else 0.0
 
     low, high = sorted((end(1), end(-1)))  # they cross if the change itself has changed during the load
@@ -114,12 +119,3 @@ def _returns(scores: Floats) -> Floats:
     """Return the wealth after each observation, from equal bets in all ways on each row of scores."""
     wealth: Floats = np.cumprod(1 + _STAKES * np.tanh(_GAINS * scores), axis=2).mean(axis=(0, 1))
     return wealth
-
-
-def _last_where(holds: Callable[[float], bool]) -> float:
-    """Return the greatest change for which this holds. It must hold for all smaller ones too."""
-    low, high = -_REACH, _REACH
-    for _ in range(_BISECTIONS):
-        middle = (low + high) / 2
-        low, high = (middle, high) if holds(_FINE * math.sinh(middle)) else (low, middle)
-    return -math.inf if low == -_REACH else _FINE * math.sinh(low)

@@ -14,7 +14,7 @@ from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.report.changes.detection import SURE_Z
 from swarmproof.report.comparison.betting import FALSE_ALARMS
 from swarmproof.report.comparison.change import FAILED, KEPT, UNKNOWN, Change, NameOutcome, Outcome
-from swarmproof.report.comparison.estimates import WITHIN, Estimate, Estimator, needed_samples
+from swarmproof.report.comparison.estimates import LEAST_SEPARATE, WITHIN, Estimate, Estimator, needed_samples
 from swarmproof.report.comparison.excess import standing
 from swarmproof.report.comparison.figures import beside_baseline, counted_outcomes, share_noise, shown_figure
 from swarmproof.report.numbers import count, some
@@ -87,7 +87,7 @@ class EachName:
 
     def _is_excused(self, name: str, found: Estimate) -> bool:
         """Whether an undecided name counts as too rare: it shows no difference, and these runs could not settle it."""
-        if found.says != WITHIN or self._has_doubled(found):
+        if found.says != WITHIN or self._has_doubled(found) or self._is_gross(name, found):
             return False
         return not self._is_still_sent(name) if self._runs.is_paired else found.is_sparse
 
@@ -106,15 +106,19 @@ class EachName:
         return max(base, run) >= _GROSS_FACTOR * min(base, run)
 
     def _is_gross(self, name: str, found: Estimate) -> bool:
-        """Whether a name without an interval is too suspect to pass. For a time, one stall must not explain it."""
-        statistic, store = self._change.statistic, self._runs.run.latency
-        if statistic.is_rate or not self._has_doubled(found):
+        """Whether a name is too suspect to pass as rare.
+
+        For a time, even the quickest request must be beyond the limit, and at several moments, unlike in one stall.
+        """
+        change, store = self._change, self._runs.run.latency
+        if change.statistic.is_ratio:
+            return self._has_doubled(found)
+        if not (change.statistic.is_ordered and change.above and found.base and found.sizes[1]):
             return False
-        if statistic.is_ratio:
-            return True
+        if not change.exceeded(found.base, store.timed(name).min_us / US_PER_S):
+            return False
         seconds = store.seconds(name)
-        is_always_slow = store.timed(name).min_us / US_PER_S >= _GROSS_FACTOR * (found.base or 0.0)
-        return is_always_slow and seconds[-1] - seconds[0] > 1
+        return seconds[-1] - seconds[0] > 1 if self._has_doubled(found) else len(seconds) >= LEAST_SEPARATE
 
     def _has_dwindled(self, found: Estimate) -> bool:
         """Whether its share of the requests is clearly smaller in the run, or it has none."""

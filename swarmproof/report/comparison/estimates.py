@@ -79,7 +79,7 @@ class Estimate:
 
 
 @dataclass(slots=True)
-class Progress:
+class _Progress:
     """The observations of one figure in the periods that have been read."""
 
     periods: int = 0
@@ -89,15 +89,24 @@ class Progress:
     rows: list[tuple[list[float], list[float], float, float]] = field(default_factory=list)
 
 
-class Estimator:
-    """Estimates the changes between two runs. With the same `memory`, growing runs are read only where they are new."""
+@dataclass(slots=True)
+class Following:
+    """What one limit keeps between looks at growing runs, which are then read only where they are new."""
 
-    def __init__(self, base: Contents, run: Contents, memory: dict[Hashable, Progress] | None = None) -> None:
+    #: The intervals need only be precise at this change.
+    limit: float | None = None
+    progress: dict[Hashable, _Progress] = field(default_factory=dict)
+
+
+class Estimator:
+    """Estimates the changes between two runs."""
+
+    def __init__(self, base: Contents, run: Contents, following: Following | None = None) -> None:
         self.base, self.run = base, run
         self.stores = base.latency, run.latency
         self.is_paired = timing_of(base, run) is not Timing.SEPARATE
         self.least_observations = LEAST_PAIRED if self.is_paired else LEAST_SEPARATE
-        self._memory = {} if memory is None else memory
+        self._following = following or Following()
         self._periods: dict[bool, list[Period]] = {}
         self._names = len({name for store in self.stores for name in store.viewed.operations()})
         self._metrics = len({info.name for store in self.stores for info in store.metrics.all()})
@@ -121,7 +130,7 @@ class Estimator:
         has_samples = (max if statistic.is_rate else min)(sizes) >= needed_samples(statistic)
         if base.figure is None or run.figure is None or not (periods and has_samples):
             return Estimate(base.figure, run.figure, sizes)
-        progress = self._memory.setdefault((statistic.name, subject, periods[0]), Progress())
+        progress = self._following.progress.setdefault((statistic.name, subject, periods[0]), _Progress())
         for period in periods[progress.periods :]:
             _observe(statistic, readers, period, progress)
         if (number := len(progress.rows)) < self.least_observations:
@@ -137,7 +146,7 @@ class Estimator:
             near = run.percentiles([max(0, percent - slack), min(100, percent + slack)])
             least, most = (_change(statistic, base.figure, value) for value in near)
             shown = [change, min(max(change, least), most)]
-        low, high = bounds(observed, max(1, names), is_paired=self.is_paired)
+        low, high = bounds(observed, max(1, names), is_paired=self.is_paired, limit=self._following.limit)
         if statistic.is_ratio:
             high = max(high, change + _unseen_share(max(base.figure, run.figure), min(sizes)))
         # An outage fills too few periods to move the test. So the interval also covers what the whole runs show.
@@ -171,7 +180,7 @@ def _samples_of_observation(statistic: Statistic) -> int:
     return math.ceil(statistic.least_samples)
 
 
-def _observe(statistic: Statistic, readers: Sequence[_Reader], period: Period, progress: Progress) -> None:
+def _observe(statistic: Statistic, readers: Sequence[_Reader], period: Period, progress: _Progress) -> None:
     """Add a period. It completes an observation once both runs have enough samples, a rule that favours neither."""
 
     def read(part: Period) -> list[_Samples]:

@@ -1,7 +1,6 @@
 """Follows two paired runs while they are written, and says when their load may end."""
 
-from collections import defaultdict
-from collections.abc import Hashable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from swarmproof.core.lookups import reading_once
@@ -10,7 +9,7 @@ from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.report.comparison.change import FAILED, KEPT, UNKNOWN, Change, GateError, Outcome
 from swarmproof.report.comparison.each_name import EachName
-from swarmproof.report.comparison.estimates import Estimator, Progress
+from swarmproof.report.comparison.estimates import Estimator, Following
 from swarmproof.report.comparison.excess import judge_figures
 from swarmproof.report.comparison.periods import Timing, timing_of
 from swarmproof.report.comparison.selected_runs import compared_names, is_of_each_name, selected, why_unanswerable
@@ -38,7 +37,7 @@ class SequentialGate:
     def __init__(self, changes: Sequence[Change], base: RunDirectory, run: RunDirectory) -> None:
         self._changes, self._runs = changes, (base, run)
         self._tails: dict[int, LatencyTail] = {}
-        self._memories: defaultdict[Change, dict[Hashable, Progress]] = defaultdict(dict)
+        self._following = {change: Following(change.by) for change in changes}
 
     @reading_once()
     def look(self) -> Look:
@@ -76,7 +75,7 @@ class SequentialGate:
             if isinstance(staged := in_their_stage(change, base, run), Outcome) or why_unanswerable(*staged):
                 return unknown
             rest, before, after = selected(*staged)
-            runs = Estimator(before, after, self._memories[change])
+            runs = Estimator(before, after, self._following[change])
             if is_of_each_name(staged.change, (staged.base.latency, staged.run.latency)):
                 return EachName(rest, runs, compared_names(rest, runs.stores)).outcome(lambda found: found)
             return judge_figures(rest, runs)

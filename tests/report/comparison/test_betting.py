@@ -17,9 +17,8 @@ def observed(rng, periods, values, factor=1.0, lasting=0.2):
 
     def side():
         own = rng.normal(0, 0.02, (periods + 1, 1))
-        return machine * np.exp(
-            own[1:] + lasting * own[:-1] + 0.05 * rng.standard_t(2, (periods, values)).clip(-50, 50)
-        )
+        scatter = np.sort(rng.standard_t(2, (periods, values)).clip(-50, 50))
+        return machine * np.exp(own[1:] + lasting * own[:-1] + 0.05 * scatter)
 
     return Observations(side(), factor * side(), np.full(periods, rank_weight(values, values)))
 
@@ -48,6 +47,15 @@ def test_an_interval_of_paired_runs_only_narrows():
     low, high = np.array([bounds(part, 1, is_paired=True) for part in parts]).T
     assert (list(low), list(high)) == (sorted(low), sorted(high, reverse=True))
     assert (low[0], high[0]) == (-np.inf, np.inf)
+
+
+@pytest.mark.parametrize("limit", [-0.05, 0, 0.1])
+def test_a_quick_look_puts_the_ends_on_the_same_side_of_a_limit(limit):
+    rng = np.random.default_rng(3)
+    for factor in np.linspace(0.85, 1.25, 30):
+        trial = observed(rng, 20, 8, factor)
+        exact, quick = (bounds(trial, 3, is_paired=True, limit=near) for near in (None, limit))
+        assert (quick[0] > limit, quick[1] < limit) == (exact[0] > limit, exact[1] < limit)
 
 
 def test_more_names_need_more_evidence():
