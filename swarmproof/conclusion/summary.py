@@ -17,7 +17,7 @@ from swarmproof.report.causes.split import split_lines, split_text
 from swarmproof.report.contents import Contents
 from swarmproof.report.failures import failures_of
 from swarmproof.report.terminal import printable
-from swarmproof.report.text.closing import load_test_lines
+from swarmproof.report.text.closing import load_test_lines, overload_remarks
 from swarmproof.report.text.lines import failed_lines, labelled, load_lines, reply_lines
 from swarmproof.report.topics.breakdown import console_tables
 from swarmproof.report.topics.breakers import breaker_lines
@@ -44,7 +44,8 @@ def _short_lines(run: RunDirectory, store: LatencyStore, records: str) -> list[s
 
 
 def _details(run: RunDirectory, store: LatencyStore, records: str) -> list[str]:
-    load = read_run_info(run).load
+    info = read_run_info(run)
+    load = info.load
     lines = [labelled("note", text) for text in store.metrics.notes(store.span(), load.start_ns)]
     lines += [text for _, text in failed_lines(failures_of(load.to_json(), read_examples(run)))]
     slowest = slowest_by_name(read_slowest(run)).values()
@@ -52,4 +53,5 @@ def _details(run: RunDirectory, store: LatencyStore, records: str) -> list[str]:
     lines += [labelled("split", text) for text in [split_text(run)] if text]
     lines += [labelled("breaker", text) for text in breaker_lines(read_breakers(run), load.start_ns)]
     lines += [text for _, text in load_lines(load.to_json()) + reply_lines(read_violations(run)[0])]
+    lines += [labelled(*remark) for remark in overload_remarks(Contents(run, info.to_json(), latency=store))]
     return [*lines, labelled("records", records)]

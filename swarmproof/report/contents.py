@@ -31,6 +31,7 @@ from swarmproof.records.measurements.latency.loader import LatencyLoader
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.measurements.violations import Violation, read_violations
 from swarmproof.records.run.faults import FaultRecord, read_faults_and_spikes
+from swarmproof.records.run.internal_errors import line_of
 from swarmproof.records.run.leadership import Leader, read_leaders
 from swarmproof.records.run.observations import Observation, read_observations
 from swarmproof.records.run.phases import TERMINATED, WARM_UP, phases_between
@@ -55,6 +56,7 @@ from swarmproof.report.elections.measuring import Election, measure_elections
 from swarmproof.report.failures import Failure, failures_of
 from swarmproof.report.json_values import mapping
 from swarmproof.report.numbers import count, duration
+from swarmproof.report.overload.detection import Overload, overload_at_peak
 from swarmproof.report.result import Result, result_of
 from swarmproof.report.stored_verdict import Counterexample, StoredVerdict
 lazy from swarmproof.judge.case import Case
@@ -110,6 +112,7 @@ class Contents:
     _changes: ChangeTable | None = field(default=None, init=False)
     _breakdown: Breakdown | None = field(default=None, init=False)
     _elections: list[Election] | None = field(default=None, init=False)
+    _overload: tuple[Overload | None] | None = field(default=None, init=False)
 
     def use_verdict(self, verdict: Verdict) -> None:
         """Show this verdict in place of the stored one."""
@@ -165,6 +168,19 @@ class Contents:
                 self.run, self.info, latency, self.faults, self.leaders, damaged=self.damage
             )
         return self._elections
+
+    @property
+    def overload(self) -> Overload | None:
+        """The overload at the highest load, if the response times show one. It is kept, like `changes`."""
+        if self._overload is None:
+            try:
+                self._overload = (overload_at_peak(self.with_warm_up or self.latency, self.info.load, self.faults),)
+            except Exception as error:  # the result must not depend on a guess
+                self._overload = (None,)
+                note = f"the overload check raised {type(error).__name__} at {line_of(error)}; report it as a bug"
+                self.notes.append(note)
+                self.warnings.append(note)
+        return self._overload[0]
 
     @property
     def raised_calls(self) -> int:

@@ -39,8 +39,9 @@ from swarmproof.judge.verdict import NOTHING_CLAIMED
 from swarmproof.records.run.load_kinds import MACHINE_FAILURE
 from swarmproof.records.run.observations import DAMAGED_RECORDS
 from swarmproof.records.run.phases import DEADLINE, FAULTS
-from swarmproof.report.advice.next_steps import completed, steps_of
+from swarmproof.report.advice.next_steps import completed, steps_of, with_overload
 from swarmproof.report.advice.suggestions import suggestion
+from swarmproof.report.causes.overload import overload_line
 from swarmproof.report.causes.slowest import limit_example_text
 from swarmproof.report.causes.split import split_text
 from swarmproof.report.contents import Contents
@@ -119,6 +120,8 @@ class Summary:
     slowest: str = ""
     #: What the times by the header of `--split-by` show; "" without that option.
     split: str = ""
+    #: The ceiling of the throughput, if the response times show an overload; otherwise "".
+    overload: str = ""
 
     def reworded(self, change: Callable[[str], str]) -> Summary:
         """Return it with `change` applied to each sentence."""
@@ -131,6 +134,7 @@ class Summary:
             waiting=change(self.waiting),
             slowest=change(self.slowest),
             split=change(self.split),
+            overload=change(self.overload),
         )
 
     def to_json(self) -> dict[str, Any]:
@@ -183,11 +187,11 @@ class _Writer:
         untold = [found for found in (*decision.problems, *decision.noted) if found.sentence not in self._stated]
         untold = [found for found in untold if found.effect in FAILING or not clients.startswith(found.sentence)]
         advice = steps_of(decision, self._contents) or [suggestion(self._contents, decision)]
-        steps = tuple(redact(completed(step, self._contents)) for step in advice)
+        steps = tuple(redact(completed(step, self._contents)) for step in with_overload(advice, self._contents))
         remarks = tuple(remarks_of(self._contents, result, untold))
         waiting = waiting_of(self._contents)
         where = (redact(waiting_text(waiting)), waiting.service, waiting.place) if waiting else ("", "", "")
-        causes = limit_example_text(self._contents), split_text(self._contents.run)
+        causes = limit_example_text(self._contents), split_text(self._contents.run), overload_line(self._contents)
         return Summary(result.shown_headline, result.colour, redact(reason), rows, steps, remarks, *where, *causes)
 
     def _state(self, finding: Finding) -> str:

@@ -28,7 +28,8 @@ def answer_lines(live: LiveRun, now: LiveVerdict) -> list[AnswerLine]:
     """Return the lines below the headline; none for a test that gets no verdict."""
     if not (summary := live.answers()):
         return [] if now.verdict in (NO_RUN, NOT_JUDGED) else _so_far(live, now)
-    lines = [AnswerLine("waiting", "Waiting", "", summary.waiting)] if summary.waiting else []
+    lines = [AnswerLine("overload", "Overload", "", summary.overload)] if summary.overload else []
+    lines += [AnswerLine("waiting", "Waiting", "", summary.waiting)] * bool(summary.waiting)
     lines += [AnswerLine("slowest", "Slowest", "", summary.slowest)] * bool(summary.slowest)
     lines += [AnswerLine("split", "Split", "", summary.split)] * bool(summary.split)
     lines += [_answer(row.question, row.shown_value, row.text) for row in summary.rows]

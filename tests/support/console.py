@@ -11,7 +11,7 @@ def answers_in(output: str) -> dict[str, str]:
     answers: dict[str, str] = {}
     for label, text in (line.split(maxsplit=1) for line in re.sub(r"\n +", " ", end).splitlines()):
         answers[label] = f"{answers[label]}\n{text}" if label in answers else text
-    for label in ("waiting", "slowest", "split"):
+    for label in ("overload", "waiting", "slowest", "split"):
         answers.pop(label, None)
     assert list(answers) == LABELS, output
     return answers

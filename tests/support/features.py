@@ -43,6 +43,10 @@ FEATURES = {
         "report/causes/test_split_runs.py::test_no_value_of_a_healthy_server_is_named[X-Served-By-values0]",
         "report/causes/test_split_runs.py::test_the_slow_and_the_failing_instance_are_named[options0]",
     ),
+    "the line overload": (
+        "report/overload/test_runs.py::test_a_fixed_delay_is_no_overload",
+        "report/overload/test_runs.py::test_one_worker_is_called_overloaded[run]",
+    ),
     "marks": (
         "end_to_end/game_day/test_marks.py::test_a_mark_that_comes_a_moment_late[healthy-way0]",
         "end_to_end/game_day/test_marks.py::test_a_mark_that_comes_a_moment_late[slow-way1]",

@@ -15,15 +15,17 @@ from swarmproof.judge.kinds.table import kind_of
 from swarmproof.judge.questions import LIMITS, RECOVERY
 from swarmproof.records.derived.reach import Server
 from swarmproof.records.run.invocation import Way
+from swarmproof.report.advice.suggestions import NOTHING_TO_FIX
+from swarmproof.report.causes.overload import explained_steps, overload_advice
 from swarmproof.report.causes.slowest import with_slowest
 from swarmproof.report.contents import Contents
 from swarmproof.report.hops.advice import advice_for
-from swarmproof.report.topics.commands import plan_source, try_arguments
+from swarmproof.report.topics.commands import capacity_arguments, plan_source, try_arguments
 from swarmproof.report.topics.servers import servers_of_findings
 from swarmproof.report.topics.waiting import waiting_of
 
 #: The start of `TRY`, of what `try_repeatedly` returns, and of the other commands that need the run's plan or records.
-_COMMAND: Final = re.compile(r'`swarmproof (try|explore|check|mark)(?: "outage")?(?=`| --repeat | --at )')
+_COMMAND: Final = re.compile(r'`swarmproof (try|explore|capacity|check|mark)(?: "outage")?(?=`| --repeat | --at )')
 #: The keys and tables of a plan that advice names, and for which there is no option.
 PLAN_KEY: Final = re.compile(r"\brecovery_within_s\b|\bslowdown_factor\b|\bwarm_up\b|\[load(?:\.\w+)?\]")
 #: How the folders of Locust's processes begin.
@@ -54,6 +56,19 @@ def steps_of(decision: Decision, contents: Contents) -> list[str]:
     return decision.next_steps + [advice] * (bool(advice) and not step)
 
 
+def with_overload(steps: Sequence[str], contents: Contents) -> list[str]:
+    """Put the advice for an overload in the place of the search for a slow request, or else at the end.
+
+    A step stays if the line `waiting` turns it into advice about a service.
+    """
+    if not (advice := overload_advice(contents)) or (decision := contents.result.decision) is None:
+        return list(steps)
+    advised, for_service = _advised(decision, contents)
+    replaced = explained_steps(contents, decision) - ({advised} if for_service else set())
+    kept = [advice if step in replaced else step.removeprefix(NOTHING_TO_FIX).removeprefix("; ") for step in steps]
+    return list(dict.fromkeys(filter(None, [*kept, advice])))
+
+
 def _advised(decision: Decision, contents: Contents) -> tuple[str, str]:
     """Return the step of the problem that the line `waiting` is about, and the advice that follows from that line."""
     if (waiting := waiting_of(contents)) is None:
@@ -76,6 +91,8 @@ def _arguments(command: str, contents: Contents) -> list[str]:
     info, directory = contents.info, contents.run.path
     if command in ("check", "mark"):
         return ["--run"] * (command == "mark") + [str(directory)]
+    if command == "capacity":
+        return capacity_arguments(info, directory)
     return try_arguments(info, directory) if command == "try" else [plan_source(info, directory)]
 
 

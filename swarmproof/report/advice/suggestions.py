@@ -32,6 +32,7 @@ from swarmproof.report.topics.recovery import injected, recovery_time
 
 #: A suggested limit leaves room for the differences between runs.
 _MARGIN: Final = 1.5
+NOTHING_TO_FIX: Final = "nothing to fix"
 
 
 def suggestion(contents: Contents, decision: Decision) -> str:
@@ -113,7 +114,7 @@ def _for_accepted_failures(contents: Contents) -> str:
         return f"the failures did not fail the run; {SEE_EXAMPLES}"
     if tasks := failed_tasks(contents):
         return f"the failures did not fail the run; see the {some(tasks, 'failed task')} in the report (Load)"
-    return "nothing to fix"
+    return NOTHING_TO_FIX
 
 
 def _for_slowdown(contents: Contents) -> str:

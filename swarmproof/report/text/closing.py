@@ -5,9 +5,12 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import Final
 
+from swarmproof.core.redaction import redact
 from swarmproof.judge.answers import Value
 from swarmproof.judge.kinds.spelling import QUOTED
 from swarmproof.records.run_directory import ORIGINALS_PREFIX
+from swarmproof.report.advice.next_steps import completed
+from swarmproof.report.causes.overload import overload_advice, overload_line
 from swarmproof.report.causes.split import split_text
 from swarmproof.report.contents import Contents
 from swarmproof.report.names import with_short_names
@@ -35,6 +38,7 @@ _STYLES: Final = {Value.NO: "red", Value.UNKNOWN: "yellow"}
 def summary_lines(summary: Summary, report: str = "", *, is_complete: bool = False) -> list[Line]:
     """With `is_complete`, for an output that has the details: without remarks, and with whole, unwrapped texts."""
     answers = [(STYLE_OF_VERDICT.get(summary.colour, ""), f"verdict {summary.headline}   ", summary.reason)]
+    answers += [("", _label("overload"), summary.overload)] * bool(summary.overload)
     answers += [("", _label("waiting"), summary.waiting)] * bool(summary.waiting)
     answers += [("", _label("slowest"), summary.slowest)] * bool(summary.slowest)
     answers += [("", _label("split"), summary.split)] * bool(summary.split)
@@ -57,9 +61,17 @@ def load_test_lines(contents: Contents, records: str) -> list[Line]:
     remarks += remarks_of(contents, contents.result)
     stalls = stalls_text(contents.info.load, contents.with_warm_up or contents.latency)
     remarks += [Remark("load", text) for text in (stalls, *generator_texts(contents.load))]
+    remarks += overload_remarks(contents)
     names = contents.request_names
     shown = [Remark(label, with_short_names(text, names)) for label, text in remarks if text]
     return [*_remark_lines(shown), ("", _label("records") + records)]
+
+
+def overload_remarks(contents: Contents) -> list[Remark]:
+    """Return the line `overload` and its next step, for a test without a verdict."""
+    if not (text := overload_line(contents)):
+        return []
+    return [Remark("overload", text), Remark("next", redact(completed(overload_advice(contents), contents)))]
 
 
 def _remark_lines(remarks: Sequence[Remark]) -> list[Line]:

@@ -11,6 +11,7 @@ from swarmproof.core.redaction import HIDDEN
 from swarmproof.core.redaction.options import without_option_values
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.kinds.spelling import own_flag
+from swarmproof.judge.limit_language.limits import Limit, stored_limits
 from swarmproof.records.run.invocation import FormOption, Way
 from swarmproof.records.run.run_info import PlannedLoad, RunInfo, StoredPlan
 from swarmproof.records.run_directory import PLAN_TOML
@@ -199,6 +200,24 @@ def try_arguments(info: RunInfo, directory: Path = Path()) -> list[str]:
         passed = info.origin.passed_without_outputs(*_WEB, "--expect-workers")
         words += _without_form_options(passed, info)
     return _masked(words + [word for option in changed for word in _for_run(option)], info)
+
+
+def capacity_arguments(info: RunInfo, directory: Path = Path()) -> list[str]:
+    """Return the arguments of `swarmproof capacity` for the same system. A plan's file has its own thresholds."""
+    source = plan_source(info, directory)
+    if info.way.is_locust:
+        words = ["-H", info.load.host] if info.way is Way.LOCUST and info.load.host else []
+    else:
+        words = _changes_to_plan(info, source)
+    for limit in stored_limits(info.all_thresholds) if source.endswith(".py") else ():
+        if isinstance(limit, Limit) and _can_limit_search(limit):
+            words += ["--threshold", str(limit)]
+    return _masked([source, *words], info)
+
+
+def _can_limit_search(limit: Limit) -> bool:
+    is_of_part = limit.needs_a_fault or limit.is_without_faults or limit.stage or "stage:" in limit.left
+    return limit.is_upper and (limit.statistic.is_ratio or limit.statistic.is_ordered) and not is_of_part
 
 
 def _is_of_load(flags: Sequence[str], info: RunInfo) -> bool:

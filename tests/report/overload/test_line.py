@@ -1,0 +1,61 @@
+"""Every output has the line `overload` and its next step, and the result stays as it is."""
+
+import pytest
+
+from swarmproof.judge import judge
+from swarmproof.report import contents as contents_module
+from swarmproof.report.contents import read_contents
+from swarmproof.report.published.lines import answer_lines
+from swarmproof.report.summary import summary_of
+from swarmproof.report.text.closing import WIDTH, load_test_lines, summary_lines
+from tests.judge.synthetic import write_run
+from tests.report.made import render_html
+from tests.report.overload.simulated import Server, Simulation, run_users, together
+
+
+def contents_of(folder, server, thresholds):
+    simulation = Simulation(server, 20, seed=0)
+    simulated, load = simulation.result(run_users(simulation, together(50)))
+    run = write_run(folder, [], start_ns=load.start_ns, facts={"load": load.to_json(), "thresholds": thresholds})
+    simulation.write(run)
+    contents = read_contents(run, judge(run))
+    contents.latency.evidence.load = simulated.evidence.load
+    return contents
+
+
+def test_the_next_step_of_a_missed_limit_is_the_capacity(tmp_path):
+    contents = contents_of(tmp_path, Server(0.1), {"p95": "< 500ms"})
+    summary, published = summary_of(contents), answer_lines(contents)
+    assert f"{contents.overload.per_s:.1f} requests/s" in summary.overload
+    assert ("overload", summary.overload) in published
+    for (step,) in summary.next_steps, [text for label, text in published if label == "next"]:
+        assert ("swarmproof capacity" in step, "server's log" in step) == (True, False)
+    assert 'id="overload"' in render_html(contents)
+    for lines in summary_lines(summary), load_test_lines(contents, "runs/1"):
+        assert sum(text.startswith("overload ") for _, text in lines) == 1
+        assert max(len(text) for _, text in lines) <= WIDTH
+
+
+def test_a_limit_that_only_outliers_miss_keeps_its_step(tmp_path):
+    own, of_overload = summary_of(contents_of(tmp_path, Server(0.1), {"max": "< 4500ms"})).next_steps
+    assert ("server's log" in own, "swarmproof capacity" in of_overload) == (True, True)
+
+
+def test_a_run_that_passes_is_told_too(tmp_path):
+    contents = contents_of(tmp_path, Server(0.1), {})
+    (step,) = summary_of(contents).next_steps
+    assert (contents.result.exit_code, "swarmproof capacity" in step) == (0, True)
+
+
+def test_a_fixed_delay_keeps_the_search_in_the_log(tmp_path):
+    summary = summary_of(contents_of(tmp_path, Server(3, 1000), {"p95": "< 500ms"}))
+    (step,) = summary.next_steps
+    assert (summary.overload, "server's log" in step) == ("", True)
+
+
+@pytest.mark.parametrize(("thresholds", "exit_code"), [({}, 0), ({"p95": "< 500ms"}, 4)])
+def test_an_error_of_the_search_is_shown_and_changes_no_result(tmp_path, monkeypatch, thresholds, exit_code):
+    monkeypatch.setattr(contents_module, "overload_at_peak", lambda *_: 1 / 0)
+    contents = contents_of(tmp_path, Server(0.1), thresholds)
+    assert any("ZeroDivisionError" in remark.text for remark in summary_of(contents).remarks)
+    assert contents.result.exit_code == exit_code
