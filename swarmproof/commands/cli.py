@@ -12,6 +12,7 @@ import typer
 import typer.core
 
 from swarmproof.commands import acceptance, clean, results, search, targets
+from swarmproof.commands.comparison import CompareCommand, compare
 from swarmproof.commands.faults import faults, proxy
 from swarmproof.commands.mark import mark
 from swarmproof.commands.new.commands import app as new_app
@@ -28,7 +29,7 @@ _BY_TASK: Final[dict[str, Sequence[Callable[..., Any]]]] = {
     "Start here": (new_app, try_, run, plans, faults),
     "Add machines": (worker,),
     "Search for limits and bugs": (search.capacity, search.explore, search.shrink),
-    "Read results": (results.report, results.compare, results.check, results.export),
+    "Read results": (results.report, compare, results.check, results.export),
     "Inject faults by hand": (targets.up, targets.status, targets.fault, targets.heal, mark, targets.down, proxy),
     "Clean up": (clean.clean,),
     "Reference servers and self-tests": (
@@ -88,6 +89,7 @@ app = typer.Typer(
 _CLASSES: Final[dict[object, Any]] = {
     run: RunCommand,
     try_: TryCommand,
+    compare: CompareCommand,
     acceptance.integration_test: acceptance.BadClientsMayLackANumber,
 }
 

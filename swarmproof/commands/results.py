@@ -1,4 +1,4 @@
-"""`swarmproof check`, `report`, `compare`, `export`, `trend`: what runs have left behind."""
+"""`swarmproof check`, `report`, `export`, `trend`: what runs have left behind."""
 
 from pathlib import Path
 from typing import Annotated
@@ -9,7 +9,7 @@ from swarmproof.commands.options import Details, Markdown, Quiet, Thresholds, To
 from swarmproof.core.details import ask_for_details
 from swarmproof.core.portable.text import with_patterns_expanded
 from swarmproof.supervisor.api.startup import import_quickly
-lazy from swarmproof.commands.runs import compare_runs, renew_exports, report_runs, trend_of_paths
+lazy from swarmproof.commands.runs import renew_exports, report_runs, trend_of_paths
 lazy from swarmproof.judge.claims import known_claims
 lazy from swarmproof.judge.observations.tolerances import parse_tolerance
 lazy from swarmproof.records.integrity.damage import open_salvaged
@@ -112,31 +112,6 @@ def report(
         report_runs(run_dirs, printer, html=html, as_json=as_json, markdown=markdown)
         for path in run_dirs if exports else ():
             renew_exports(RunDirectory.open(path), printer)
-
-
-def compare(
-    run_a: Annotated[Path, typer.Argument(metavar="RUN_A", help="The baseline run directory.", readable=False)],
-    run_b: Annotated[Path, typer.Argument(metavar="RUN_B", help="The run to compare with it.", readable=False)],
-    *,
-    html: Annotated[Path | None, typer.Option("--html", metavar="FILE", help="Also write an HTML page.")] = None,
-    as_json: Annotated[bool, typer.Option("--json", help="Print the comparison as JSON.")] = False,
-    markdown: Markdown = None,
-    fail_if: Annotated[
-        list[str] | None,
-        typer.Option("--fail-if", metavar="CHANGE", help='Such as "p50{*} > +25%", "rate < -5%"; repeatable.'),
-    ] = None,
-) -> None:
-    """Compare two runs: percentiles, recovery times, verdicts and settings.
-
-    Exit code 0. With `--fail-if`: 4 for a regression in RUN_B, 2 if the comparison is inconclusive.
-
-    Example: `swarmproof compare before/latest after/latest --html compare.html --fail-if 'p50{*} > +25%'`
-    """
-    limits = fail_if or []
-    printer = Printer()
-    with progress_bar([run_a, run_b], printer):
-        code = compare_runs(run_a, run_b, printer, html=html, as_json=as_json, markdown=markdown, limits=limits)
-    raise typer.Exit(code)
 
 
 def export(

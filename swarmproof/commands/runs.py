@@ -9,6 +9,7 @@ from swarmproof.records.exports import write_exports
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError, write_atomically
 from swarmproof.records.storage.replacing import replacing, write_output
 from swarmproof.report import print_report
+from swarmproof.report.comparison.change import Objection
 from swarmproof.report.comparison.comparing import compare
 from swarmproof.report.comparison.gate import exit_code, judge_changes, read_change
 from swarmproof.report.comparison.periods import Timing
@@ -94,15 +95,16 @@ def compare_runs(
     as_json: bool,
     markdown: Path | None = None,
     limits: Sequence[str] = (),
+    objections: Sequence[Objection] = (),
 ) -> int:
-    """Two runs side by side; the exit code, which only `limits` can make another than 0.
+    """Two runs side by side; the exit code, which only `limits` and `objections` can make another than 0.
 
     Errors: GateError, RunDirectoryError.
     """
     changes = [read_change(text) for text in limits]
     a, b = (read_contents(RunDirectory.open(path)) for path in (first, second))
     found = compare(a, b)
-    outcomes = judge_changes(changes, a, b)
+    outcomes = [*judge_changes(changes, a, b), *objections]
     if as_json:
         gate = {"fail_if": [one.to_json() for one in outcomes]} if outcomes else {}
         printer.write(json.dumps(found.to_json() | gate, indent=2) + "\n")

@@ -3,7 +3,7 @@
 import math
 import os
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -33,6 +33,15 @@ def free_cores() -> int:
     time.sleep(_SAMPLE_S)
     busy_cores = (busy_s(allowed) - own_s() - before_s) / (time.monotonic() - began)
     return max(1, min(usable_cores(), round(len(allowed) - busy_cores)))
+
+
+def cores_of(pids: Iterable[int]) -> set[int]:
+    """Return the cores on which any of these processes may run; none if the system does not say."""
+    cores: set[int] = set()
+    for pid in pids if hasattr(os, "sched_getaffinity") else ():
+        with suppress(OSError):
+            cores |= os.sched_getaffinity(pid)
+    return cores
 
 
 def _allowed() -> set[int]:

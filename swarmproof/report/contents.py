@@ -17,6 +17,7 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.deadline import recovery_deadline
 from swarmproof.judge.verdict import Amendments, Verdict
 from swarmproof.records.breakdown.table import Breakdown, breakdown_of
+from swarmproof.records.derived.planned_work import PlannedWork
 from swarmproof.records.derived.reach import FaultReach
 from swarmproof.records.examples.stored import Example, read_examples
 from swarmproof.records.histories.operations import HistoryError
@@ -305,6 +306,9 @@ def read_contents(
     contents.latency = _read(contents, "latencies", lambda: loader.load(run), LatencyStore())
     earlier, failed = len(contents.notes), contents.latency.outcomes()[FAILED]
     _leave_out_warm_up(contents)
+    if info.load.pauses_ns:
+        store = contents.latency
+        store.pauses = PlannedWork(info.load, store).working_span(store.span(), ()).pauses
     if not contents.latency.operations():
         contents.notes.append("no response times were recorded, so there are no percentiles")
     routine = contents.notes[earlier:] if failed == contents.latency.outcomes()[FAILED] else []

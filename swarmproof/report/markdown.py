@@ -21,7 +21,7 @@ from swarmproof.records.breakdown.table import MAX_STAGES, Breakdown
 from swarmproof.records.run_directory import write_atomically
 from swarmproof.report.causes.split import split_of
 from swarmproof.report.changes.cells import Grid, grid_of
-from swarmproof.report.comparison.change import NameOutcome
+from swarmproof.report.comparison.change import NameOutcome, Objection
 from swarmproof.report.comparison.changed_ends import CHANGED_END_COLUMNS, changed_end_rows
 from swarmproof.report.comparison.compared_metrics import metric_rows
 from swarmproof.report.comparison.comparing import Comparison
@@ -183,6 +183,8 @@ def comparison_markdown(found: Comparison, outcomes: Sequence[Outcome]) -> str:
 
 def _measured(outcome: Outcome, found: Comparison) -> str:
     """The figures of a limit, and of the names that did not pass it. Its own text may quote a run's verdict."""
+    if isinstance(outcome, Objection):
+        return outcome.text
     change = read_change(outcome.limit)
     selector = parse_selector(change.operation)
     names = change.operation, selector and selector.name

@@ -16,7 +16,9 @@ from swarmproof.records.exports import missing_exports_warning, write_exports
 from swarmproof.records.histories.operations import HistoryError
 from swarmproof.records.integrity.file_list import RECORDS_JSON
 from swarmproof.records.measurements.latency.loader import LatencyLoader
+from swarmproof.records.pairing import PairOrders, ready_file
 from swarmproof.records.prometheus import PROMETHEUS_JSON
+from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.observations import Observation, append_observation
 from swarmproof.records.run.phases import TERMINATED, CurrentPhase, Ending
 from swarmproof.records.run.progress import ProgressReader
@@ -27,6 +29,7 @@ from swarmproof.records.run.run_info import (
     Origin,
     RunInfo,
     read_run_info,
+    update_load_info,
     update_run_info,
     write_run_info,
 )
@@ -213,8 +216,8 @@ class LoadTest:
             self._check_targets()
             if self._read_phase.is_ready:
                 break
-            if self._request.launch.expect_workers or self._fleet.setups().is_running:
-                self._waiting_since_s = time.monotonic()  # setups, and whoever starts the workers, may take any time
+            if self._request.launch.expect_workers or self._fleet.setups().is_running or self._awaits_other_side():
+                self._waiting_since_s = time.monotonic()  # each of these may take any time
             if time.monotonic() - self._waiting_since_s > FIRST_PROGRESS_WITHIN_S:
                 raise HarnessFailed(
                     f"Locust sent no load within {FIRST_PROGRESS_WITHIN_S:g} s; see {self._fleet.commander.log_path}"
@@ -222,6 +225,19 @@ class LoadTest:
         if not self.look_for_load():  # a short run may end between two polls, and has the same warnings
             self._fail_without_load()
         return False
+
+    def _awaits_other_side(self) -> bool:
+        return ready_file(self._run).exists() and PairOrders.read(self._run) is None
+
+    def _note_pairing(self) -> None:
+        """Store the turns that have ended, and the pauses that are known."""
+        if self._request.launch.is_paired and (orders := PairOrders.read(self._run)):
+            with self._writing(RUN_JSON):
+                info = read_run_info(self._run)
+                pairing = orders.pairing_until(info.load.due_until_ns or info.load.end_ns or time.monotonic_ns())
+                if pairing.to_json() != info.pairing.to_json() or len(orders.pauses_ns) != len(info.load.pauses_ns):
+                    update_run_info(self._run, RunInfo(pairing=pairing))
+                    update_load_info(self._run, LoadInfo(pauses_ns=orders.pauses_ns))
 
     def start_faults(self) -> None:
         """Give the schedule to the fault engine, whose threads inject each fault when it is due."""
@@ -355,6 +371,7 @@ class LoadTest:
 
     def note_end(self) -> None:
         """Add to run.json how the test ended: its time, final reads, unexpected exits and harness errors."""
+        self._note_pairing()
         lost = [Observation(FAILED_HARNESS, "disk", sentence) for sentence in self._lost_disks]
         for observation in (*self.testbed.service_watch.observations(), *lost):
             append_observation(self._run, observation)
@@ -468,6 +485,7 @@ class LoadTest:
         live = self._live
         if lines:
             self.testbed.progress, self._progress_at = lines[-1], time.monotonic()
+            self._note_pairing()
         if self._phases:  # the schedule has begun
             self._read_phase.heal_after_load()
         if self._phases and not self._read_phase.has_load_ended:

@@ -460,26 +460,30 @@ MEASURED = (
 )
 #: A plan for workflows, short: what takes ten seconds to tell cannot be told.
 SHORT_PLAN = '[[target]]\nkind = "envelope"\n[load]\nlocustfile = "envelope"\nusers = 4\nrun_time = "2s"\n'
-COMPARE = "swarmproof compare before/latest after/latest --fail-if 'p50{*} > +25%' --fail-if 'fail_ratio > +1%'"
+COMPARE = (
+    "swarmproof compare base/plan.toml plan.toml --private-logs --fail-if 'p50{*} > +10%' --fail-if 'fail_ratio > +1%'"
+)
+TWO_HOSTS = "swarmproof compare locustfile.py --base http://127.0.0.1:8000 --host http://127.0.0.1:8001"
+HOME_PAGE = (
+    "from locust import HttpUser, constant, task\n"
+    "class Visitor(HttpUser):\n    wait_time = constant(0.5)\n"
+    '    @task\n    def home(self):\n        self.client.get("/")\n'
+)
 SCENES["workflows"] = Scene(
     "docs/guides/ci.md",
     (
+        Step("", f"printf '%s' '{HOME_PAGE}' > locustfile.py"),
+        Step("", "python -u -m http.server 8000 --bind 127.0.0.1", stays="Serving HTTP"),
+        Step("", "python -u -m http.server 8001 --bind 127.0.0.1", stays="Serving HTTP"),
+        Step(TWO_HOSTS, f"{TWO_HOSTS} -u 2 -t 2s", code=2),
         Step("", f"printf '%s' '{SHORT_PLAN}' > plan.toml"),
         Step("git worktree add base ${{ github.event.pull_request.base.sha }}", "mkdir base && cp plan.toml base"),
         Step('git worktree add base "$CI_MERGE_REQUEST_DIFF_BASE_SHA"', "test -f base/plan.toml"),
-        Step("swarmproof run ./base/plan.toml --private-logs --out before", says=("verdict VALID",)),
-        Step("swarmproof run ./base/plan.toml --private-logs --out before || true", "test -d before/latest"),
-        Step("swarmproof run plan.toml --private-logs --out after --markdown summary.md", says=("verdict VALID",)),
-        Step(
-            'swarmproof run plan.toml --private-logs --out after --markdown "$GITHUB_STEP_SUMMARY"',
-            "grep -c 'operation . count' summary.md",
-        ),
-        Step(f"{COMPARE} --markdown summary.md", says=("10 s or more of load",), code=2, has_other_result=True),
-        Step(
-            f'{COMPARE} --markdown "$GITHUB_STEP_SUMMARY"',
-            f'export GITHUB_STEP_SUMMARY=job.md; {COMPARE} --markdown "$GITHUB_STEP_SUMMARY"; cat job.md',
-            ("0 of 2 limits failed", "| operation | metric |"),
-        ),
+        Step(f"{COMPARE} --markdown summary.md", says=("at the same time",), code=2),
+        Step(f'{COMPARE} --markdown "$GITHUB_STEP_SUMMARY"', "cat summary.md", ("0 of 2 limits failed",)),
+        Step("swarmproof run ./base/plan.toml --out before", says=("verdict VALID",)),
+        Step("swarmproof run plan.toml --out after", says=("verdict VALID",)),
+        Step("swarmproof compare before/latest after/latest --fail-if 'p50{*} > +25%'", code=2),
     ),
 )
 NEW_API = 'swarmproof new api http://127.0.0.1:8080/openapi.json --header "Authorization: Bearer $TOKEN"'

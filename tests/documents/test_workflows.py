@@ -25,7 +25,7 @@ command = "python server.py {port}"
 [load]
 locustfile = "locustfile.py"
 users = 70
-run_time = "14s"
+run_time = "1m"
 """
 LOCUSTFILE = """
 from locust import constant_pacing, task

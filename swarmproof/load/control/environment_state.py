@@ -1,6 +1,6 @@
 """The state on Locust's environment that several packages share. Importing it does not import Locust."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from swarmproof.load.locust_adapter.environment.state import EnvironmentState
@@ -32,6 +32,7 @@ class LoadScheduler(Protocol):
     def leave(self, on_common_end: Callable[[], None]) -> None: ...
     def wait(self) -> bool: ...
     def end_now(self) -> None: ...
+    def pause(self, periods_ns: Sequence[tuple[int, int]]) -> None: ...
     def serve_spikes(self, run: RunDirectory) -> None: ...
     def class_arrivals(self) -> Offered: ...
     def load_info(self) -> LoadInfo: ...
@@ -72,6 +73,8 @@ class CommanderView(Protocol):
 COMMANDER: Final[EnvironmentState[CommanderView]] = EnvironmentState("swarmproof_commander")
 #: Set at `init`, if the scheduler has been imported, as it is for Locust's command line.
 SCHEDULER: Final[EnvironmentState[LoadScheduler]] = EnvironmentState("scheduler")
+#: In one side of a comparison: the pauses for the other side's turns, as far as they are planned (monotonic).
+PAUSES: Final[EnvironmentState[Sequence[tuple[int, int]]]] = EnvironmentState("swarmproof_pauses")
 #: Set in a worker that has been told to exit. Its users may still finish their tasks.
 IS_LEAVING: Final[EnvironmentState[bool]] = EnvironmentState("swarmproof_is_leaving")
 #: Returns the feeds that ran out of rows. Set when a test that imported feeds stops.

@@ -54,12 +54,12 @@ class PlannedTimes:
         self.cancel()
         if self._scheduler:
             self._timers.spawn(self._follow_scheduler, self._scheduler)
-        if run and PLAN_CONTEXT.get(self._environment):
+        if run and (plan := PLAN_CONTEXT.get(self._environment)):
             if scheduler := SCHEDULER.get(self._environment):
                 self._timers.spawn(guarded(scheduler.serve_spikes), run)
             if warm_s := warm_up_s(self._environment):
                 self._timers.spawn(self._warm_up, start_ns / NS_PER_S + warm_s)
-            if not options_of(self._environment).run_time:
+            if plan.paired_run or not options_of(self._environment).run_time:
                 self._timers.spawn(self._follow_supervisor, run)
 
     def cancel(self) -> None:

@@ -35,6 +35,7 @@ Enrol = Callable[[Any], GreenletSchedule | None]
 _enrol: Enrol | None = None
 _fresh_classes: frozenset[str] = frozenset()
 _follows_iterations = False
+_hold: Callable[[Callable[[Any], None]], Callable[[Any], None]] | None = None
 
 
 def schedule_tasks(enrol: Enrol | None, fresh_classes: Collection[str] = ()) -> None:
@@ -54,11 +55,18 @@ def follow_iterations() -> None:
     _wrap_task_loop()
 
 
+def hold_steps(hold: Callable[[Callable[[Any], None]], Callable[[Any], None]]) -> None:
+    """From now on, run each step of a task set through `hold(execute)`, which may wait before it."""
+    global _hold
+    _hold = hold
+    _wrap_task_loop()
+
+
 def _wrap_task_loop() -> None:
     unwrap(TaskSet, "execute_next_task")
     unwrap(TaskSet, "wait")
     unwrap(PytestUser, "run")
-    if _enrol is not None or _follows_iterations:
+    if _enrol is not None or _follows_iterations or _hold:
         inherit_state()
         wrap(TaskSet, "execute_next_task", _around_step)
         wrap(PytestUser, "run", _in_task_loop)
@@ -69,7 +77,9 @@ def _wrap_task_loop() -> None:
 def _around_step(execute: Callable[[Any], None]) -> Callable[[Any], None]:
     if _follows_iterations:
         execute = in_iteration(execute)
-    return execute if _enrol is None else _on_schedule(execute)
+    if _enrol is not None:
+        execute = _on_schedule(execute)
+    return _hold(execute) if _hold else execute
 
 
 def in_iteration(execute: Callable[[Any], None]) -> Callable[[Any], None]:
@@ -200,7 +210,7 @@ def _unless_between(think: Callable[[Any], None]) -> Callable[[Any], None]:
 
 def _in_task_loop(original: Callable[[Any], None]) -> Callable[[Any], None]:
     def run(self: Any) -> None:
-        (original if current_gate(self) is None and not _follows_iterations else run_pytest_user)(self)
+        (original if current_gate(self) is None and not (_follows_iterations or _hold) else run_pytest_user)(self)
 
     return run
 

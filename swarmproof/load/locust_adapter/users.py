@@ -223,6 +223,13 @@ def paced_wait(owner: User | TaskSet) -> PacedWait:
     return PacedWait(getattr(owner, "_cp_last_run", 0.0), getattr(owner, "_cp_last_wait_time", 0.0))
 
 
+def postpone_pacing(task_set: Any, seconds: float) -> None:
+    """Keep `constant_pacing` from making up for a wait that was no part of a task."""
+    for owner in (task_set.user, *enclosing_sets(task_set)):
+        if "_cp_last_run" in vars(owner):
+            owner._cp_last_run += seconds
+
+
 def _argument_of(factory: str, wait_time: Any) -> float | None:
     """Return the number from which this function of Locust has made `wait_time`. It is in the closure."""
     if str(attribute_of(wait_time, "__qualname__")).startswith(f"{factory}.<locals>"):

@@ -40,6 +40,8 @@ class PlanContext(NamedTuple):
     has_claim: bool = False
     #: The addresses of all targets, which the supervisor has printed.
     listed_addresses: Sequence[str] = ()
+    #: The run's directory, if it is one side of a paired comparison.
+    paired_run: str = ""
 
     @classmethod
     def from_json(cls, fields: Sequence[Any]) -> PlanContext:

@@ -22,6 +22,7 @@ from swarmproof.core.portable.text import escape_unencodable
 from swarmproof.load.control import fast_requests, optimizations
 from swarmproof.load.control.environment_state import COMMANDER
 from swarmproof.load.control.interrupts import interrupt_in_main_greenlet
+from swarmproof.load.control.pairing import PairedLoad
 from swarmproof.load.control.pauses import prepare_worker
 from swarmproof.load.control.worker_stop import WorkerStop
 from swarmproof.load.fleet.joining.admission import admit_workers
@@ -90,6 +91,7 @@ def _on_init(environment: Environment, **_: Any) -> None:
         COMMANDER.set(environment, extension)
     if needs_records(environment):
         extension.observe_users()
+    PairedLoad(environment).listen()
     extension.listen()
     if extension.loading:
         extension.loading.period.listen(environment.events)

@@ -62,6 +62,7 @@ class Coordinator:
         #: The earliest end of the test so far, and the spikes by their begin. Waiting groups get them at their start.
         self._end: tuple[int, Ending] | None = None
         self._spikes: dict[int, tuple[int, int]] = {}
+        self._pauses_ns: list[tuple[int, int]] = []  # until the origin is decided
         self._runner, self._send, self._on_origin = runner_of(environment), send, on_origin
         self._is_alone = not isinstance(self._runner, MasterRunner)
         parsed = environment.parsed_options
@@ -108,6 +109,14 @@ class Coordinator:
         self._send_orders()
         return due
 
+    def pause(self, periods_ns: Iterable[tuple[int, int]]) -> None:
+        """Let the rates have no arrivals in these periods (monotonic). What is due very soon cannot be withdrawn."""
+        self._pauses_ns += periods_ns
+        while self.origin_ns and self._pauses_ns:
+            begin_ns, end_ns = self._pauses_ns.pop(0)
+            if (begin_ns := max(begin_ns, monotonic_ns() + (0 if self._is_alone else START_LEAD_NS))) < end_ns:
+                self.multiply(begin_ns, end_ns, 0)
+
     def _add_spike(self, group: GroupCoordinator, begin_ns: int) -> int:
         zero_ns, (end_ns, factor) = self.origin_ns + group.start_ns, self._spikes[begin_ns]
         return group.multiply(begin_ns - zero_ns, end_ns - zero_ns, factor)
@@ -144,6 +153,7 @@ class Coordinator:
         lead_ns = 0 if self._is_alone and not self._has_common_rate else START_LEAD_NS
         on_schedule = [group.group for group in self.groups.values() if not group.is_waiting]
         self.origin_ns = _aligned_ns(monotonic_ns() + lead_ns, on_schedule)
+        self.pause(())
         self._update()
         while self.elapsed_ns < 0:
             gevent.sleep(-self.elapsed_ns / NS_PER_S)

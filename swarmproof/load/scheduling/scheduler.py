@@ -3,7 +3,7 @@
 import contextlib
 import logging
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
@@ -158,6 +158,11 @@ class Scheduler:
         """End as at the run time."""
         if self._coordinator:
             self._coordinator.end_at(self._coordinator.elapsed_ns, Ending.RUN_TIME)
+
+    def pause(self, periods_ns: Sequence[tuple[int, int]]) -> None:
+        """Let the rates have no arrivals in these periods (monotonic), as far as they can still be announced."""
+        if self._coordinator:
+            self._coordinator.pause(periods_ns)
 
     def serve_spikes(self, run: RunDirectory) -> None:
         """Multiply the load whenever the supervisor asks for it. It never returns."""

@@ -42,6 +42,8 @@ class Launch:
     is_rehearsal: bool = False
     #: False if something else decides about failed requests: a search, or `--exit-code-on-error 0`.
     has_default_limit: bool = True
+    #: Whether it is one side of `swarmproof compare`, which starts the load, pauses it, and may end it.
+    is_paired: bool = False
 
     @property
     def may_omit_classes(self) -> bool:

@@ -1,7 +1,7 @@
 """When the classes that send some requests were asked to work, and when their silence was planned.
 
-Times are seconds of the monotonic clock. Only a run in which some class has a `Load` has planned silences. The rate of
-any other class leaves out the times in which it had no users.
+Times are seconds of the monotonic clock. A run has planned silences only if some class has a `Load`, or if it takes
+turns with another run. The rate of a class without a `Load` also leaves out the times in which it had no users.
 """
 
 import math
@@ -57,7 +57,8 @@ class PlannedWork:
     def periods(self, names: Collection[str] = ()) -> list[_Period]:
         """Return the periods in which any of their classes was asked to work."""
         if not self._groups:
-            return [(-math.inf, math.inf)]
+            edges_s = [-math.inf, *(at_ns / NS_PER_S for pause in self._load.pauses_ns for at_ns in pause), math.inf]
+            return [period for period in zip(edges_s[::2], edges_s[1::2], strict=True) if period[0] < period[1]]
         return joined(
             (self._start_s + begin_s, self._start_s + min(end_s, self._ends_s[group.name]))
             for group in self.senders(names)
@@ -102,7 +103,7 @@ class PlannedWork:
                 if burst.first_sent_s < silence[1] - GAP_NS / NS_PER_S:
                     busy_until_s[silence] = max(busy_until_s[silence], burst.last_ended_s)
         shift_s = 0.0
-        if all(_paced(group).rate for group in self.senders(names)) and (periods := self.periods(names)):
+        if self._groups and all(_paced(one).rate for one in self.senders(names)) and (periods := self.periods(names)):
             shift_s = max(first_s - periods[0][0], 0.0)
         pauses = ((max(begin_s, until_s - shift_s), end_s) for (begin_s, end_s), until_s in busy_until_s.items())
         return replace(span, pauses=tuple(joined([*absences, *(pause for pause in pauses if pause[0] < pause[1])])))

@@ -183,6 +183,8 @@ class LoadInfo(JsonRecord):
     fast_requests: bool = False
     #: The end of the plan's `warm_up`, or with `--reset-stats` when all users were running.
     warm_up_end_ns: int | None = None
+    #: When it started no task, for the turns of the other side of a comparison. The supervisor keeps this up to date.
+    pauses_ns: Sequence[tuple[int, int]] = ()
 
     # Written when it ends.
     end_ns: int | None = None

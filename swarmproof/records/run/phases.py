@@ -35,6 +35,8 @@ DECIDED: Final = "decided"
 CAP: Final = "cap"
 #: Its run time was over, or the last stage or iteration of every class.
 RUN_TIME: Final = "run time"
+#: `swarmproof compare` had its answer, or the other side's load had ended.
+COMPARED: Final = "compared"
 #: Its load shape or other code of the locustfile ended it.
 SCRIPT: Final = "script"
 #: Ctrl-C, `swarmproof down` or the Stop button.

@@ -70,7 +70,7 @@ def task_file(run: RunDirectory, step: str = APPLICATION) -> Path:
 
 
 def end_load_file(run: RunDirectory) -> Path:
-    """Return the path of the file that tells Locust to end a load without a run time."""
+    """Return the path of the file that tells Locust to end a load that is paired, or has no run time."""
     return run.nodes_dir / ".end-load"
 
 

@@ -104,6 +104,10 @@ def _json_object(fields: list[tuple[str, Any]]) -> dict[str, Any]:
     }
 
 
+class Objection(Outcome):
+    """What keeps paired runs from passing, apart from their figures. `limit` is a label; `text` quotes nothing."""
+
+
 def read_change(text: str) -> Change:
     """`p99 > +10%`, `rate < -5%`, `fail_ratio{GET /} > +0.1%`. Errors: GateError."""
     match = _FORM.fullmatch(text)

@@ -35,6 +35,12 @@ class Printer:
         if not self.quiet:
             self.result(text)
 
+    def aside(self, text: str) -> None:
+        """Progress on standard error, for a command whose output is JSON."""
+        if not self.quiet:
+            with self._lock:
+                self.err.print(Text(printable_lines(redact(text))))
+
     def result(self, text: str) -> None:
         """What the command was called for."""
         self.evidence(redact(text))

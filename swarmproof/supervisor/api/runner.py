@@ -9,9 +9,9 @@ import sys
 import tempfile
 import time
 from collections.abc import Mapping
-from contextlib import nullcontext, suppress
+from contextlib import ExitStack, nullcontext, suppress
 from pathlib import Path
-from typing import Any, Final, Unpack
+from typing import Any, Final, Self, Unpack
 
 from pydantic import TypeAdapter
 
@@ -65,27 +65,79 @@ def run_in_child(
 ) -> RunResult:
     """`run_plan` with checked arguments; see `child` for the keys of the request."""
     __tracebackhide__ = True
-    # Unnamed files, not pipes: the supervisor never blocks on its caller, and can clean up after the caller's death.
-    with tempfile.TemporaryFile() as channel, tempfile.TemporaryFile() as output:
-        size = channel.write(json.dumps({"caller": os.getpid(), **request}).encode())
-        channel.seek(0)
-        process = _Process(channel.fileno(), output.fileno(), variables, quiet=quiet)
-        try:
-            in_time = process.wait(timeout or math.inf)
-        finally:
-            process.is_stopping = True
-            started = _replies(channel.fileno(), size).get("directory")
-            child.stop(process.pid, process.wait, Path(started) if started else None)
-        reply = _replies(channel.fileno(), size)
-    if "result" in reply:
-        return TypeAdapter(RunResult).validate_python(reply["result"] | {"output": process.output})
-    directory = Path(reply["directory"]) if "directory" in reply else None
-    if not in_time:
-        raise RunTimeout(f"the run did not finish within {timeout:g} s", directory)
-    if reply.get("refused") or (reply.get("in_plan") and directory is None):
-        raise PlanError(reply["error"])
-    last_lines = "\n".join(process.output.splitlines()[-20:])
-    raise RunError(reply.get("error") or f"the supervisor exited without a result:\n{last_lines}", directory)
+    with ChildRun(request, variables, quiet=quiet) as run:
+        in_time = run.wait(timeout or math.inf)
+    if not (in_time or run.has_result):
+        raise RunTimeout(f"the run did not finish within {timeout:g} s", run.directory)
+    return run.result()
+
+
+class ChildRun:
+    """A run in a supervisor process of its own. Entering the block starts it, and leaving the block stops it."""
+
+    def __init__(self, request: Mapping[str, Any], variables: Mapping[str, str], *, quiet: bool = True) -> None:
+        self._request, self._variables, self._quiet = request, variables, quiet
+        self._reply: dict[str, Any] = {}
+
+    def __enter__(self) -> Self:
+        __tracebackhide__ = True
+        # Unnamed files, not pipes: the supervisor never blocks on its caller, and can clean up after its death.
+        with ExitStack() as files:
+            channel, output = (files.enter_context(tempfile.TemporaryFile()) for _ in range(2))
+            self._size = channel.write(json.dumps({"caller": os.getpid(), **self._request}).encode())
+            channel.seek(0)
+            self._channel = channel.fileno()
+            self._process = _Process(self._channel, output.fileno(), self._variables, quiet=self._quiet)
+            self._files = files.pop_all()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        with self._files:
+            self._process.is_stopping = True
+            self._reply = _replies(self._channel, self._size)
+            child.stop(self._process.pid, self._process.wait, self.directory)
+            self._reply = _replies(self._channel, self._size)
+
+    @property
+    def pid(self) -> int:
+        return self._process.pid
+
+    @property
+    def output(self) -> str:
+        """The end of what it had printed at the last `wait`."""
+        return self._process.output
+
+    def wait(self, seconds: float) -> bool:
+        """Return whether it has ended within that time."""
+        return self._process.wait(seconds)
+
+    def send_signal(self, number: int) -> None:
+        """Do nothing if it has ended."""
+        if not self.wait(0):
+            with suppress(ProcessLookupError):
+                system.signal_process(self.pid, number)
+
+    # These are known after the block.
+
+    @property
+    def directory(self) -> Path | None:
+        """None if the plan was refused."""
+        return Path(self._reply["directory"]) if "directory" in self._reply else None
+
+    @property
+    def has_result(self) -> bool:
+        return "result" in self._reply
+
+    def result(self) -> RunResult:
+        """Raises PlanError or RunError without one."""
+        __tracebackhide__ = True
+        reply = self._reply
+        if self.has_result:
+            return TypeAdapter(RunResult).validate_python(reply["result"] | {"output": self.output})
+        if reply.get("refused") or (reply.get("in_plan") and self.directory is None):
+            raise PlanError(reply["error"])
+        last_lines = "\n".join(self.output.splitlines()[-20:])
+        raise RunError(reply.get("error") or f"the supervisor exited without a result:\n{last_lines}", self.directory)
 
 
 def _replies(channel: int, offset: int) -> dict[str, Any]:

@@ -196,6 +196,7 @@ class LocustFleet:
             target_options=load.target_options,
             host_source=launch.from_settings.get("host", ""),
             has_claim=load.has_claim,
+            paired_run=str(run.path.resolve()) if launch.is_paired else "",
         )
         arguments = [*_typed(launch), *_script_arguments(load, load.options), *self._commander_arguments(run, load)]
         role: list[str] = []

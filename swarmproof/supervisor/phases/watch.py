@@ -127,6 +127,8 @@ class PhaseWatch:
             self._tail is None and self.length_s and end_s - self._start_s >= self.length_s - _EARLY_BY_S
         ):
             cause = phases.RUN_TIME
+        elif info.pairing.id and end_load_file(self._run).exists() and not (has_failed or info.load.aborted):
+            cause = phases.SCRIPT if info.load.ended_by_script else phases.COMPARED
         else:
             cause = phases.ABORTED if has_failed or info.load.aborted else phases.SCRIPT
         self._tail = None  # the judge needs the memory

@@ -16,6 +16,7 @@ from locust.env import Environment
 from locust.runners import STATE_RUNNING, STATE_SPAWNING, MasterRunner
 
 from swarmproof.core.exit_codes import EXIT_HARNESS
+from swarmproof.load.control.environment_state import PAUSES
 from swarmproof.load.control.interrupts import interrupted
 from swarmproof.load.control.planned_times import PlannedTimes, warm_up_s
 from swarmproof.load.control.ramps import level_of
@@ -343,7 +344,7 @@ class Commander(RunExtension):
         if self._aborts is None or self._records.ending.stopping_ns:
             return
         now_ns = time.monotonic_ns()
-        self._aborts.watch.load |= LoadInfo(profile=self._records.profile)
+        self._aborts.watch.load |= LoadInfo(profile=self._records.profile, pauses_ns=PAUSES.get(self.environment) or ())
         self._aborts.watch.note_level(level_of(self.environment, self.offered.rate, now_ns), now_ns)
         if self._records.ending.aborted or self._is_warming_up:
             return

@@ -62,7 +62,7 @@ class LatencyFigures:
         self.newest_s: int | None = None
         #: How far seconds of other clocks lie beside ours.
         self.blur_ns = 0
-        #: In the view of a class: the periods in which it did not run, which its rates leave out.
+        #: In the view of a class, and in a run with turns: the periods in which it did not run, which rates leave out.
         self.pauses: tuple[tuple[float, float], ...] = ()
         self.rows = RequestRows()
         self.quick_failures = QuickFailures()

@@ -1,0 +1,214 @@
+"""Leads the two runs of a comparison: one start, turns if necessary, and the end when the answer is known."""
+
+import math
+import secrets
+import signal
+import time
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import ExitStack
+from pathlib import Path
+from typing import Final
+
+from swarmproof.core.listing import name_some
+from swarmproof.core.network.local_hosts import leads_to_loopback
+from swarmproof.core.units import NS_PER_S, NS_PER_US
+from swarmproof.load.startup.script_output import HOST_MARK, MARK, SETUP_MARK
+from swarmproof.records.pairing import PairOrders
+from swarmproof.records.periods import show_s
+from swarmproof.report.comparison.gate import KEPT, Change
+from swarmproof.report.comparison.sequential import SequentialGate
+from swarmproof.report.text.lines import labelled
+from swarmproof.supervisor.plan.outside import addresses_in
+from swarmproof.supervisor.search.paired.builds import Build
+from swarmproof.supervisor.search.paired.conflicts import refusal, starts_servers
+from swarmproof.supervisor.search.paired.cores import CoreUse
+from swarmproof.supervisor.search.paired.side import Side
+from swarmproof.supervisor.search.paired.turns import LEAD_NS, Turns
+from swarmproof.targets.runtime.ending import undisturbed
+
+_POLL_S: Final = 0.05
+#: A run passes on the host that Locust has named within this time, unless it is a list of its own targets.
+_HOST_WITHIN_S: Final = 1.0
+#: Both sides have seen their orders by then.
+_START_LEAD_NS: Final = 100_000_000
+#: The runs write their records just after each whole second.
+_LOOK_AFTER_S: Final = 0.2
+#: This process shares the cores with the builds, so examining the records gets only this share of the time.
+_CPU_SHARE: Final = 0.05
+_PROGRESS_EVERY_S: Final = 10
+
+
+class Pair:
+    """Call `run` once. `say` prints a line of progress, and `warn` a warning."""
+
+    def __init__(
+        self,
+        builds: Sequence[Build],
+        folder: Path,
+        changes: Sequence[Change],
+        say: Callable[[str], None],
+        warn: Callable[[str], None],
+        *,
+        in_turns: bool,
+    ) -> None:
+        self._builds, self._folder, self._changes = builds, folder, changes
+        self._say, self._warn = say, warn
+        self._wants_turns = in_turns
+        self._own_course = next(filter(None, (build.own_course for build in builds)), "")
+        self._id = secrets.token_hex(8)
+        self._start_ns = 0
+        self._turns: Turns | None = None
+        self._shown: set[str] = set()
+        #: The base and the new build.
+        self.sides: list[Side] = []
+        #: If the builds filled the cores and could not take turns: what the load has that prevented it.
+        self.turns_prevented_by = ""
+        #: The side that ended before the load began.
+        self.unready: Side | None = None
+        self.is_interrupted = False
+
+    def run(self, variables: Sequence[Mapping[str, str]]) -> None:
+        """Return when both runs have ended. A first Ctrl-C during the load still gives their verdicts."""
+        for build in self._builds:
+            if (host := build.base.plan.load.host) and "{" not in host:  # any other is known when its targets run
+                self._show(build.label, HOST_MARK, build.base.resolved.destination)
+        self.sides = [Side(build, self._folder, own) for build, own in zip(self._builds, variables, strict=True)]
+        children = ExitStack()
+        try:
+            for side in self.sides:
+                children.enter_context(side.child)
+            children.callback(self._terminate)
+            if self._await_start():
+                self._lead_until_verdicts()
+        finally:
+            with undisturbed():
+                children.close()
+        for side in self.sides:
+            side.conclude()
+
+    def _terminate(self) -> None:
+        """Let both clean up at once."""
+        for side in self.sides:
+            side.child.send_signal(signal.SIGTERM)
+
+    def _await_start(self) -> bool:
+        """Start the users of both sides when both are ready. Returns False if one has ended instead."""
+        while not all(side.is_ready for side in self.sides):
+            if ended := [side for side in self.sides if side.has_exited]:
+                self.unready = ended[0]
+                return False
+            self._pause()
+        self._await(lambda: all(side.host or side.has_exited for side in self.sides), _HOST_WITHIN_S)
+        for side in (side for side in self.sides if not side.host):
+            self._show(side.label, HOST_MARK, side.build.base.resolved.destination)
+        base, new = self.sides
+        if base.host == new.host and self._local_ports() and all(starts_servers(one.base) for one in self._builds):
+            raise refusal(f"both start their servers for {new.host}; use {{port}}, which is a free port")
+        self._start_ns = time.monotonic_ns() + _START_LEAD_NS
+        if self._wants_turns:
+            self._turns = Turns(self._start_ns)
+        self._give_orders()
+        how = "in turns" if self._wants_turns else "at the same time"
+        limit_s = new.build.base.plan.load.run_time
+        until = "" if self._own_course or not limit_s else f", until the answer is known or for {show_s(limit_s)}"
+        self._say(labelled("load", f"on both {how}{until}"))
+        return True
+
+    def _lead_until_verdicts(self) -> None:
+        try:
+            self._lead()
+            self._await(lambda: all(side.has_exited for side in self.sides))
+        except KeyboardInterrupt:
+            self.is_interrupted = True
+            self._say("Ctrl-C: ending both loads; press it again to exit without a result")
+            for side in self.sides:
+                if not side.has_load_ended:
+                    side.child.send_signal(signal.SIGINT)
+            self._await(lambda: all(side.has_exited for side in self.sides))
+
+    def _lead(self) -> None:
+        """Follow the loads until one has ended or the answer is known."""
+        base, new = self.sides
+        gate, cores = SequentialGate(self._changes, base.run, new.run), CoreUse([one.child.pid for one in self.sides])
+        second, look_s, shown_s = 0, 0.0, time.monotonic()
+        while not any(side.has_load_ended for side in self.sides):
+            self._pause()
+            now_s = time.monotonic()
+            if second == (second := int(now_s - _LOOK_AFTER_S)):
+                continue
+            is_steady = all(side.are_users_at_work for side in self.sides)
+            if self._turns is None and is_steady:
+                cores.sample(self._local_ports(), sum(side.container_cores() for side in self.sides))
+                self._choose_turns(cores)
+            if self._turns:
+                self._give_orders()
+            if now_s < look_s or not all(side.progress for side in self.sides):
+                continue
+            began_s = time.process_time()
+            look = gate.look()
+            may_end = look.is_decided and is_steady and (self._turns or cores.is_known) and not self._own_course
+            needy = self._limits_needing_load() if may_end and look.outcome == KEPT else []
+            if may_end and not needy:
+                self._say(labelled("load", f"the answer is known after {self._elapsed()}"))
+                break
+            look_s = now_s + (time.process_time() - began_s) / _CPU_SHARE
+            if now_s >= shown_s + _PROGRESS_EVERY_S:
+                shown_s = now_s
+                self._show_progress([*look.undecided, *needy])
+        self._end_loads()
+
+    def _end_loads(self) -> None:
+        """A load with its own course is left to finish, since a slower build needs longer for the same work."""
+        for side in self.sides if not self._own_course else ():
+            side.end_load()
+
+    def _choose_turns(self, cores: CoreUse) -> None:
+        self.turns_prevented_by = self._own_course if cores.is_full else ""
+        if cores.is_full and not self._own_course:
+            self._turns = Turns(time.monotonic_ns() + LEAD_NS)
+            why = f"the builds and their load use {min(cores.share, 1):.0%} of the cores, and would slow each other"
+            self._say(labelled("load", f"in turns from now on: {why}"))
+
+    def _give_orders(self) -> None:
+        turns = self._turns
+        response_ns = max(round((side.progress.get("p50_us") or 0) * NS_PER_US) for side in self.sides)
+        if turns and not turns.extend(time.monotonic_ns(), response_ns):
+            return
+        for number, side in enumerate(self.sides):
+            orders = PairOrders(id=self._id, start_ns=self._start_ns)
+            if turns:
+                orders |= PairOrders(in_turns=True, turns_ns=turns.turns_ns[number], pauses_ns=turns.pauses_ns[number])
+            orders.write(side.run)
+
+    def _limits_needing_load(self) -> list[str]:
+        return [str(limit) for side in self.sides if (limit := side.limit_needing_load())]
+
+    def _local_ports(self) -> set[int]:
+        addresses = (address for side in self.sides for address in addresses_in(side.host))
+        return {one.port for one in addresses if one.port and leads_to_loopback(one.host.strip("[]"))}
+
+    def _await(self, condition: Callable[[], bool], within_s: float = math.inf) -> None:
+        until_s = time.monotonic() + within_s
+        while not condition() and time.monotonic() < until_s:
+            self._pause()
+
+    def _pause(self) -> None:
+        time.sleep(_POLL_S)
+        for side in self.sides:
+            for mark, text in side.news():
+                self._show(side.label, mark, text)
+
+    def _show(self, label: str, mark: str, text: str) -> None:
+        is_warning = mark not in (HOST_MARK, SETUP_MARK, MARK)
+        line = text if is_warning else labelled(label, text if mark == HOST_MARK else mark + text)
+        if line not in self._shown:
+            self._shown.add(line)
+            (self._warn if is_warning else self._say)(line)
+
+    def _elapsed(self) -> str:
+        return show_s(round((time.monotonic_ns() - self._start_ns) / NS_PER_S))
+
+    def _show_progress(self, undecided: Sequence[str]) -> None:
+        counts = " and ".join(f"{side.progress.get('count', 0):,}" for side in self.sides)
+        still_open = f"; still open: {name_some(list(dict.fromkeys(undecided)))}" if undecided else ""
+        self._say(labelled(self._elapsed(), f"{counts} requests{still_open}")[:120])
