@@ -26,6 +26,7 @@ RUNS = {
     "http_traffic.punctual": ("--tools=swarmproof --rate=100 --seconds=1 --users=5", r"swarmproof \| .*100 \|"),
     "latency_fault": ("--rows link http --rounds=1", r"HTTP \| \d"),
     "master": ("--workers=6 --seconds=8", r"swarmproof .* ([1-9]\d*) of \1 \|\n"),
+    "paired": ("--unchanged=0 --slower=1 --seconds=5", r"Consecutive \| One name.* \| 0 \| \d \| \d \| \d+ s"),
     "queue_rows": ("--rows=1000 --rounds=1", r"consumer \| \d"),
     "web_pages": ("--hours=0.05 --names=20 --rounds=1", r"/live` .*( \| \d+ / \d+){4} \|\n"),
     "websocket": ("--short --only=idle", BOUND),

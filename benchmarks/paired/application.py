@@ -1,0 +1,90 @@
+"""The application of the benchmark, and the neighbours that disturb it. It uses no code of swarmproof.
+
+    python application.py serve [NAME]      # NAME does 25% more work
+    python application.py disturb SEED      # prints when each burst began and ended
+
+Both end when their parent does.
+"""
+
+import json
+import os
+import random
+import signal
+import sys
+import time
+from contextlib import suppress
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import Final, NamedTuple
+
+
+class Page(NamedTuple):
+    #: Its share of the requests, in percent.
+    weight: int
+    #: A step takes about 45 ns.
+    steps: int
+
+
+PAGES: Final = {
+    "/home": Page(20, 60_000),
+    "/product": Page(16, 90_000),
+    "/search": Page(13, 140_000),
+    "/category": Page(11, 110_000),
+    "/cart": Page(10, 70_000),
+    "/reviews": Page(8, 100_000),
+    "/account": Page(7, 50_000),
+    "/orders": Page(6, 120_000),
+    "/help": Page(5, 80_000),
+    "/checkout": Page(4, 130_000),
+}
+MORE_WORK: Final = 1.25
+#: The range of a neighbour's bursts, and of its pauses.
+BURST_S: Final = (2, 14)
+_PARENT: Final = os.getppid()
+
+
+class _Server(ThreadingHTTPServer):
+    #: All users connect at once, and a dropped connection would wait for a second.
+    request_queue_size = 128
+
+    def service_actions(self) -> None:
+        if os.getppid() != _PARENT:
+            sys.exit()
+
+
+def serve(slower: str = "") -> None:
+    class Handler(BaseHTTPRequestHandler):
+        protocol_version = "HTTP/1.1"
+        disable_nagle_algorithm = True
+
+        def handle(self) -> None:
+            with suppress(ConnectionError):  # a load may end during a request
+                super().handle()
+
+        def do_GET(self) -> None:
+            steps = round(PAGES[self.path].steps * (MORE_WORK if self.path == slower else 1))
+            sum(step * step for step in range(steps))
+            self.send_response(200)
+            self.send_header("Content-Length", "0")
+            self.end_headers()
+
+        def log_message(self, *_: object, **__: object) -> None:
+            pass
+
+    with _Server(("127.0.0.1", 0), Handler) as server:
+        print(f"listening on {server.server_port}", flush=True)
+        server.serve_forever()
+
+
+def disturb(seed: str) -> None:
+    draw = random.Random(seed)
+    while os.getppid() == _PARENT:
+        time.sleep(draw.uniform(*BURST_S))
+        began_s, until_s = time.time(), time.monotonic() + draw.uniform(*BURST_S)
+        while time.monotonic() < until_s and os.getppid() == _PARENT:
+            sum(range(10_000))
+        print(json.dumps({"seed": seed, "began_s": began_s, "ended_s": time.time()}), flush=True)
+
+
+if __name__ == "__main__":
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # the parent ends them after the load
+    (serve if sys.argv[1] == "serve" else disturb)(*sys.argv[2:])
