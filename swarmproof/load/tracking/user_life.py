@@ -1,6 +1,7 @@
 """Attributes requests to the user that sent them, for the account of the load."""
 
 import functools
+import re
 from collections import defaultdict
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -26,6 +27,8 @@ from swarmproof.records.measurements.senders import NO_SENDER
 from swarmproof.records.service.diverted_samples import READING_METHODS, Block, Diversion, RedirectKind, redirect_kind
 from swarmproof.records.service.routes import Destination, route_of, with_stand_ins, without_ids
 
+#: A part of a path. With one number for all, the pages of new objects share an entry of the cache.
+_NUMBER: Final = re.compile(r"/[0-9]+(?![^/])")
 #: Called with the name, destination, response and duration of a request whose redirect interrupts its user's service.
 redirect_listeners: Final[list[Callable[[str, str, Any, int], None]]] = []
 
@@ -204,7 +207,9 @@ def count_redirect(
 def _count_related(life: UserLife | None, operation: str, path: str, return_ns: int) -> None:
     if operation.startswith(READING_METHODS) or (life is None and recorder.latency.listeners_since_ns is not None):
         return
-    page = _related_page(path) if life is None else life.service.related_destination(operation, _related_page(path))
+    page = _related_page(_NUMBER.sub("/0", path))
+    if life is not None:
+        page = life.service.related_destination(operation, page)
     recorder.evidence.related_redirects.count(operation, page, return_ns // NS_PER_S)
 
 
