@@ -7,7 +7,8 @@ from collections import Counter
 import pytest
 
 from swarmproof.report.comparison.changed_ends import changed_ends
-from swarmproof.report.comparison.gate import UNKNOWN, judge_changes, read_change
+from swarmproof.report.comparison.diverted_runs import changed_ends_text
+from swarmproof.report.comparison.gate import read_change
 from swarmproof.report.contents import read_contents
 from swarmproof.report.topics.ends import end_rows
 from tests.support.real_runs import count_in, real_run
@@ -115,6 +116,6 @@ def test_forms_that_end_elsewhere_are_named(tmp_path, client, arguments, options
     page = results[0].directory.file("report.html").read_text()
     assert "/thanks/#" in page
     assert TOKEN not in page + results[0].console
-    limits = [read_change(f"p50{{{subject}}} > +9000%") for subject in ("*", "class:Buyer", "task:Buyer.buy")]
-    for found in judge_changes(limits, base, run):
-        assert (found.outcome, "now ends on" in found.text) == (UNKNOWN, True)
+    for subject in ("POST /orders", "class:Buyer", "task:Buyer.buy", "POST /reviews", "POST /moved"):
+        is_in_doubt = bool(changed_ends_text(read_change(f"p50{{{subject}}} > +10%"), base, run))
+        assert is_in_doubt == (subject not in ("POST /reviews", "POST /moved"))
