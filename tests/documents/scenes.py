@@ -475,7 +475,7 @@ SCENES["workflows"] = Scene(
         Step("", f"printf '%s' '{HOME_PAGE}' > locustfile.py"),
         Step("", "python -u -m http.server 8000 --bind 127.0.0.1", stays="Serving HTTP"),
         Step("", "python -u -m http.server 8001 --bind 127.0.0.1", stays="Serving HTTP"),
-        Step(TWO_HOSTS, f"{TWO_HOSTS} -u 2 -t 2s", code=2),
+        Step(TWO_HOSTS, f"{TWO_HOSTS} -u 2 -t 2s", says=("at the same time",), code=2, has_other_result=True),
         Step("", f"printf '%s' '{SHORT_PLAN}' > plan.toml"),
         Step("git worktree add base ${{ github.event.pull_request.base.sha }}", "mkdir base && cp plan.toml base"),
         Step('git worktree add base "$CI_MERGE_REQUEST_DIFF_BASE_SHA"', "test -f base/plan.toml"),

@@ -64,7 +64,7 @@ def run_pair(
     base, new = pair.sides
     if side := pair.unready:
         raise TargetError(
-            f"the load of {_name(side)} did not start: {side.result.reason if side.result else side.error}"
+            f"the load of {_name(side)} did not start: {side.error if side.result is None else side.result.reason}"
         )
     point_latest_at(folder.parent, new.run.path)
     codes = [EXIT_INTERRUPTED] * pair.is_interrupted + [EXIT_INVALID] * (new.exit_code == EXIT_INVALID)

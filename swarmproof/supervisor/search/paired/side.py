@@ -71,7 +71,7 @@ class Side:
 
     @property
     def exit_code(self) -> int:
-        return self.result.exit_code if self.result else EXIT_HARNESS
+        return EXIT_HARNESS if self.result is None else self.result.exit_code
 
     def news(self) -> Iterator[tuple[str, str]]:
         """Read its progress, and yield the mark and text of each new line about its host, script or warnings."""

@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from swarmproof.judge.kinds import DIFFERENT_LOAD, OUTAGE, SILENCE
+from swarmproof.records.run.load_kinds import EARLY_END
 from swarmproof.records.run.phases import COMPARED
 from swarmproof.records.run.run_info import RunInfo, read_run_info
 from swarmproof.records.run_directory import VERDICT_JSON, RunDirectory
@@ -76,9 +78,9 @@ def info_of(run: RealRun, side: str) -> RunInfo:
 
 def assert_ordinary(run: RealRun, side: str) -> None:
     """The run passed, has the server's requests, and has no remark on its end or its pauses."""
-    assert info_of(run, side).to_json()["exit"]["code"] == 0
+    assert info_of(run, side).to_json()["exit"] == 0
     verdict = stored(run, side).read_json(VERDICT_JSON)
-    assert not {"early_end", "silence", "outage", "different_load"} & {one["kind"] for one in verdict["observations"]}
+    assert not {EARLY_END, SILENCE, OUTAGE, DIFFERENT_LOAD} & {one["kind"] for one in verdict["observations"]}
     summary = read_contents(stored(run, side)).latency.summary()
     assert summary.count <= len(served(run, side)) <= summary.count + 8  # some were cut off at the end
 
@@ -139,6 +141,9 @@ def test_builds_that_fill_their_core_take_turns(run):
     hosts = serve(run, 0.02, 0.02, busy_s=0.02, prefix=("taskset", "-c", str(min(os.sched_getaffinity(0)))))
     run.start("script.py", *hosts, *GATE, "-t", "30s", command="compare", users=8)
     assert run.wait().returncode in (0, 2)
+    start_s = info_of(run, "new").load.start_ns / 1e9
+    if 0.02 * sum(start_s + 1 < at_s < start_s + 7 for side in SIDES for at_s in served(run, side)) < 0.8 * 6:
+        pytest.skip("other programs took the core")
     assert info_of(run, "new").pairing.in_turns
     assert_turns(run)
 
