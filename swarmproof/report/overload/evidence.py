@@ -34,6 +34,8 @@ _LEAST_SURPLUS: Final = 0.1
 _DEVIATIONS: Final = 2.5
 #: Times that change by this factor within a period have not settled.
 _UNSETTLED: Final = 1.5
+#: In a long queue, the quick requests take at least this share of the median.
+_NARROW: Final = 0.75
 #: Users who start together do so within a moment, in which the quickest of them are already served. The replies of
 #: that moment can be off by this factor. Those of other names, such as logins, prove less and must fit better.
 _FIRST_REPLIES: Final = 3
@@ -175,7 +177,7 @@ class SlowPeriod:
         if self._was_quick_in(range(waited_s, self._period.start)):
             return False
         # Of widely scattered delays, the shortest also end first.
-        if self._waits.percentile_s(QUICK) * CLEARLY < self._waits.percentile_s(50):
+        if self._waits.percentile_s(QUICK) < _NARROW * self._waits.percentile_s(50):
             return False
         if self._has_staircase():
             return True
@@ -192,7 +194,7 @@ class SlowPeriod:
 
     def _first_replies_fit(self, names: Iterable[str], factor: float) -> bool:
         """Whether the first requests filled an empty queue: the nth quickest took the time of n at this throughput."""
-        start_s, wait_s = self._earlier.start, self._waits.percentile_s(1)
+        start_s, wait_s = self._earlier.start, self._waits.percentile_s(QUICK)
         stop_s = start_s + math.ceil(wait_s) + 2
         times = merge([self._store.histogram(name, SERVICE, start_s, stop_s) for name in names])
         step_s = wait_s / CLEARLY**2
@@ -201,7 +203,9 @@ class SlowPeriod:
         return expected >= 2 and is_near(first, expected, factor) and is_near(both - first, expected, factor)
 
     def _has_login_staircase(self, logins: _Logins) -> bool:
-        return logins.share_queue and self._first_replies_fit(self._names, _FIRST_OF_OTHERS)
+        """Requests that jump the queue hold up the logins, but show that they need no long time themselves."""
+        jumped = self._waits.times.not_above(self._quick_s / CLEARLY * US_PER_S).total
+        return (logins.share_queue or jumped > 1) and self._first_replies_fit(self._names, _FIRST_OF_OTHERS)
 
     def _drained_after(self, logins: _Logins) -> bool:
         """Whether the users' first requests queued behind the logins, and then ended at the later throughput.

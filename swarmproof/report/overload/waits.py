@@ -14,10 +14,10 @@ from swarmproof.records.run.load_info import LoadInfo
 
 #: Times differ clearly by this factor.
 CLEARLY: Final = 2
-#: The percentile that stands for the quick requests. It rises only when the queue is hardly ever empty.
-QUICK: Final = 10
-#: In one queue, the quick requests take at least this share of the median.
-_NARROW: Final = 1 / 3
+#: The percentile that stands for the quick requests. Fewer may jump the queue, as they do at an unfair lock.
+QUICK: Final = 25
+#: A name that is not like the others must have become slower by this factor.
+_GROWN: Final = 3
 #: A name with fewer replies has no typical time.
 _LEAST_OF_NAME: Final = 3
 #: A request needs several turns of the generator's event loop, each of which can be late.
@@ -67,12 +67,14 @@ def waits_alike(store: LatencyStore, names: Sequence[str], earlier: range, perio
         return None
     medians_us = [median_us for _, median_us in typical.values()]
     slowest_us = max(medians_us)
+    together = merge(list(times.values()))
+    is_scattered = together.percentile_us(QUICK) * CLEARLY < together.percentile_us(50)
     for name, (quick_us, median_us) in typical.items():
-        if median_us * CLEARLY < slowest_us or quick_us < _NARROW * median_us:
+        if is_scattered or median_us * CLEARLY < slowest_us:
             before = store.histogram(name, SERVICE, earlier.start, earlier.stop)
-            if before.total < _LEAST_OF_NAME or quick_us * _NARROW < before.percentile_us(QUICK):
+            if before.total < _LEAST_OF_NAME or quick_us < _GROWN * before.percentile_us(QUICK):
                 return None
-    return Waits(names, merge(list(times.values())), (min(medians_us) / US_PER_S, slowest_us / US_PER_S))
+    return Waits(names, together, (min(medians_us) / US_PER_S, slowest_us / US_PER_S))
 
 
 def may_wait_for_generator(store: LatencyStore, load: LoadInfo, period: range, wait_s: float) -> bool:

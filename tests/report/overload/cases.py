@@ -36,6 +36,7 @@ OVERLOADED = {
     "rather quick logins": (10, users(lambda: with_login(0.06, 0.1), together(50), 30)),
     "quick logins": (10, users(lambda: with_login(0.005, 0.1), together(50), 30)),
     "scattered work": (8.8, users(lambda: Server(0.1, scatter=0.5), together(60), 40)),
+    "an unfair lock": (10, users(lambda: Server(0.1, jumping=0.12), together(50), 30)),
     "unequal names": (12, users(lambda: Server({"POST /checkout": 0.25, "": 0.05}), together(60), 30)),
     "a ramp to the end": (10, users(lambda: Server(0.1), ramp(60, 1), 60)),
     "a ramp with slow logins": (20, users(lambda: with_login(0.3, 0.05), ramp(80, 1), 120)),

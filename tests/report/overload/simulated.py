@@ -30,6 +30,8 @@ class Server:
     stall_s: tuple[float, float] = (0.0, 0.0)
     #: Beyond so many requests in a second, it refuses at once.
     most_per_s: float = math.inf
+    #: This share of the requests is served at once, as by an unfair lock.
+    jumping: float = 0.0
     _free_s: list[float] = field(default_factory=list)
     _admitted: list[int] = field(default_factory=list)
 
@@ -40,6 +42,9 @@ class Server:
                 return at_s + 0.001, FAILED
             self._admitted.append(int(at_s))
         work_s = self.work_s.get(name, self.work_s.get("", 0)) if isinstance(self.work_s, Mapping) else self.work_s
+        if self.jumping and self._free_s and chance.random() < self.jumping:
+            heapq.heapreplace(self._free_s, max(self._free_s[0], at_s) + work_s)
+            return at_s + work_s, OK
         end_s = max(at_s, heapq.heappop(self._free_s)) if work_s and len(self._free_s) == self.workers else at_s
         if self.stall_s[0] <= end_s < self.stall_s[1]:
             end_s = self.stall_s[1]

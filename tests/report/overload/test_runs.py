@@ -14,6 +14,7 @@ from tests.support.real_runs import real_run
 pytestmark = pytest.mark.slow
 
 SCRIPT = """
+import swarmproof
 from locust import HttpUser, task
 
 class Visitor(HttpUser):
