@@ -118,7 +118,7 @@ class SlowPeriod:
         if surplus < max(_LEAST_SURPLUS, _DEVIATIONS / math.sqrt(replies)) or self._had_more(self._earlier):
             return None
         was_quick = any(self._own.time_s(range(at_s, at_s + 1)) <= self._quick_s for at_s in self._earlier)
-        return Ceiling(Sign.SURPLUS) if was_quick or self._has_staircase() else None
+        return Ceiling(Sign.SURPLUS) if was_quick or self._began_in_turn() else None
 
     def _users_in(self, seconds: range) -> float:
         return fmean(self._users[second] for second in seconds)
@@ -168,8 +168,10 @@ class SlowPeriod:
         return self._all.has_gap(per_s, range(quick[0].stop, self._period.stop))
 
     def _was_quick_in(self, seconds: range, factor: float = 1) -> bool:
+        """A few requests that jump the queue do not count."""
         parts = (part for part in self._parts if seconds.start <= part.start and part.stop <= seconds.stop)
-        return any(self._own.time_s(part) * factor <= self._quick_s for part in parts)
+        busy = (part for part in parts if self._own.per_s(part) * CLEARLY >= self._per_s)
+        return any(self._own.time_s(part) * factor <= self._quick_s for part in busy)
 
     def _began_in_turn(self) -> bool:
         """Whether the queue has been there since the users started."""

@@ -32,6 +32,7 @@ OVERLOADED = {
     "waits below a second": (100, users(lambda: Server(0.01), together(50), 12, think_s=0, has_login=False)),
     "four workers": (40, users(lambda: Server(0.1, 4), together(200), 30)),
     "slow logins": (20, users(lambda: with_login(0.3, 0.05), together(80), 60)),
+    "slow logins at an unfair lock": (20, users(lambda: with_login(0.3, 0.05, jumping=0.03), together(70), 50)),
     "rather slow logins": (10, users(lambda: with_login(0.15, 0.1), together(50), 30)),
     "rather quick logins": (10, users(lambda: with_login(0.06, 0.1), together(50), 30)),
     "quick logins": (10, users(lambda: with_login(0.005, 0.1), together(50), 30)),

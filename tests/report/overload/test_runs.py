@@ -14,10 +14,10 @@ from tests.support.real_runs import real_run
 pytestmark = pytest.mark.slow
 
 SCRIPT = """
-import swarmproof
-from locust import HttpUser, task
+from locust import task
+from swarmproof import FastHttpUser
 
-class Visitor(HttpUser):
+class Visitor(FastHttpUser):
     def on_start(self):
         self.client.post("/login")
 
