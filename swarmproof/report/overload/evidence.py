@@ -202,7 +202,8 @@ class SlowPeriod:
         step_s = wait_s / CLEARLY**2
         first, both = (times.not_above(steps * step_s * US_PER_S).total for steps in (1, 2))
         expected = self._per_s * step_s
-        return expected >= 2 and is_near(first, expected, factor) and is_near(both - first, expected, factor)
+        is_spread = all(is_near(count, expected, _FIRST_REPLIES) for count in (first, both - first))
+        return expected >= 2 and is_spread and is_near(both, 2 * expected, factor)
 
     def _has_login_staircase(self, logins: _Logins) -> bool:
         """Requests that jump the queue hold up the logins, but show that they need no long time themselves."""
@@ -234,6 +235,8 @@ class SlowPeriod:
             return None
         times = [self._store.histogram(name, SERVICE, None, self._earlier.stop) for name in names]
         quickest_us, longest_us = max(one.min_us for one in times), max(one.max_us for one in times)
+        if max(one.percentile_us(50) for one in times) * CLEARLY**2 < longest_us:  # a straggler, and no queue
+            return None
         last_s = max(seconds)
         next_s = (self._own.time_s(range(at_s, at_s + 1)) for at_s in (last_s, last_s + 1))
         share_queue = any(is_near(time_s, longest_us / US_PER_S, SAME_RATE) for time_s in next_s)
