@@ -175,7 +175,8 @@ class Contents:
         """The overload at the highest load, if the response times show one. It is kept, like `changes`."""
         if self._overload is None:
             try:
-                self._overload = (overload_at_peak(self.with_warm_up or self.latency, self.info.load, self.faults),)
+                whole = self.with_warm_up or self.latency.whole_run
+                self._overload = (overload_at_peak(whole, self.info.load, self.faults),)
             except Exception as error:  # the result must not depend on a guess
                 self._overload = (None,)
                 note = f"the overload check raised {type(error).__name__} at {line_of(error)}; report it as a bug"
