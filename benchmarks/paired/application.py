@@ -9,7 +9,6 @@ Both end when their parent does.
 import json
 import os
 import random
-import signal
 import sys
 import time
 from contextlib import suppress
@@ -86,5 +85,6 @@ def disturb(seed: str) -> None:
 
 
 if __name__ == "__main__":
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # the parent ends them after the load
+    # Linux may divide the cores among sessions. In a common one, the neighbours would disturb mainly the servers.
+    os.setsid()
     (serve if sys.argv[1] == "serve" else disturb)(*sys.argv[2:])
