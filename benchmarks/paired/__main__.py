@@ -2,9 +2,9 @@
 
     python -m benchmarks.paired [--unchanged 40] [--slower 20] [--seconds 60] [--jobs 2] [--out FOLDER]
 
-Each round starts two servers that do 2 to 6 ms of CPU work for each of ten names, which have 4% to 20% of the requests.
+Each round starts two servers that do 1 to 3 ms of CPU work for each of ten names, which have 4% to 20% of the requests.
 In a slower round, one name of the new build, drawn at random, does 25% more work. Each build has 20 of Locust's
-`HttpUser`, who think for 0.2 to 0.8 s. Three neighbours each pause for 2 to 14 s, and then spin for 2 to 14 s.
+`FastHttpUser`, who think for 0.2 to 0.8 s. Three neighbours each pause for 2 to 14 s, and then spin for 2 to 14 s.
 The machine should have two cores, and be idle otherwise.
 
 The consecutive runs have no load of their own. `compare RUN RUN` gets the base of the job's previous round and the new

@@ -19,21 +19,21 @@ from typing import Final, NamedTuple
 class Page(NamedTuple):
     #: Its share of the requests, in percent.
     weight: int
-    #: A step takes about 45 ns.
+    #: A step takes about 45 ns, and up to twice that while all cores are busy.
     steps: int
 
 
 PAGES: Final = {
-    "/home": Page(20, 60_000),
-    "/product": Page(16, 90_000),
-    "/search": Page(13, 140_000),
-    "/category": Page(11, 110_000),
-    "/cart": Page(10, 70_000),
-    "/reviews": Page(8, 100_000),
-    "/account": Page(7, 50_000),
-    "/orders": Page(6, 120_000),
-    "/help": Page(5, 80_000),
-    "/checkout": Page(4, 130_000),
+    "/home": Page(20, 30_000),
+    "/product": Page(16, 45_000),
+    "/search": Page(13, 70_000),
+    "/category": Page(11, 55_000),
+    "/cart": Page(10, 35_000),
+    "/reviews": Page(8, 50_000),
+    "/account": Page(7, 25_000),
+    "/orders": Page(6, 60_000),
+    "/help": Page(5, 40_000),
+    "/checkout": Page(4, 65_000),
 }
 MORE_WORK: Final = 1.25
 #: The range of a neighbour's bursts, and of its pauses.

@@ -25,10 +25,10 @@ NEIGHBOURS: Final = 3
 #: A command that lasts so much longer than its load hangs.
 _GRACE_S: Final = 180
 _OUTCOMES: Final = {EXIT_VALID: "passed", EXIT_UNKNOWN: "inconclusive", EXIT_THRESHOLD: "failed"}
-_USER: Final = """from locust import HttpUser, between, task
+_USER: Final = """from locust import FastHttpUser, between, task
 
 
-class Visitor(HttpUser):
+class Visitor(FastHttpUser):
     wait_time = between(0.2, 0.8)
 """
 _TASK: Final = """
