@@ -1,8 +1,9 @@
 """A server whose capacity is known by construction, for HTTP GETs and envelope echoes. It uses no code of swarmproof.
 
-    python known_capacity.py PORT CAPACITY [queue | varied | shed | collapse]
+    python known_capacity.py PORT CAPACITY [queue | varied | shed | collapse] [LOGIN_SECONDS]
 
 It is one first-come, first-served queue in which every request takes 1 / CAPACITY seconds, without using the CPU.
+`GET /login` takes LOGIN_SECONDS in the same queue.
 
 - `varied` draws each time uniformly between 0.2 and 1.8 times that.
 - `shed` answers 503 at once instead of letting a request wait for more than 20 ms.
@@ -22,26 +23,26 @@ OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 BUSY = b"HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\n\r\n"
 
 
-def take_replies(received: bytearray) -> Iterator[bytes]:
-    """One for each complete request, which is removed."""
+def take_replies(received: bytearray) -> Iterator[tuple[bytes, bool]]:
+    """One for each complete request, which is removed, and whether that was a login."""
     while received:
         is_http = received[0] == ord("G")
         end = received.find(b"\r\n\r\n") + 4 if is_http else int.from_bytes(received[:4], "big") + 4
         if not 4 < end <= len(received):
             return
-        yield OK if is_http else bytes(received[:end])
+        yield OK if is_http else bytes(received[:end]), received.startswith(b"GET /login")
         del received[:end]
 
 
 class Server:
-    def __init__(self, port: int, capacity: float, mode: str = "queue") -> None:
+    def __init__(self, port: int, capacity: float, mode: str = "queue", login_s: str = "0") -> None:
         self._listener = socket.create_server(("127.0.0.1", port), backlog=4096)
         self._poller = select.epoll()
         self._poller.register(self._listener, select.EPOLLIN)
         self._clients: dict[int, tuple[socket.socket, bytearray]] = {}
         self._waiting: deque[tuple[float, socket.socket, bytes]] = deque()
         self._capacity, self._mode, self._rng = capacity, mode, random.Random(1)
-        self._service_s, self._free_s = 1 / capacity, 0.0
+        self._service_s, self._login_s, self._free_s = 1 / capacity, float(login_s), 0.0
 
     def serve(self) -> None:
         print(f"listening on {self._listener.getsockname()[1]}", flush=True)
@@ -75,14 +76,14 @@ class Server:
             self._clients.pop(number)[0].close()
         received += data
         now = time.monotonic()
-        for reply in take_replies(received):
+        for reply, is_login in take_replies(received):
             if self._mode == "shed" and self._free_s - now > 0.02:
                 self._waiting.appendleft((now, client, BUSY))
                 continue
             if self._mode == "collapse" and self._free_s - now > 0.05:
                 self._service_s = 3 / self._capacity
             factor = self._rng.uniform(0.2, 1.8) if self._mode == "varied" else 1
-            self._free_s = max(self._free_s, now) + self._service_s * factor
+            self._free_s = max(self._free_s, now) + (self._login_s if is_login else self._service_s * factor)
             self._waiting.append((self._free_s, client, reply))
 
 

@@ -138,6 +138,16 @@ def rate_at(stages: Stages, at_s: float) -> float:
     return 0.0
 
 
+def changed_at(stages: Stages, at_s: float, per_s: float) -> Stages:
+    """Return stages whose last one, which is constant and open, gives way to another rate at a moment."""
+    *earlier, last = stages
+    if per_s == last.first_per_s:
+        return stages
+    held_s = round(at_s - sum(stage.duration_s or 0.0 for stage in earlier), 3)
+    held = [last._replace(duration_s=held_s)] if held_s > 0 else []
+    return (*earlier, *held, Stage(per_s, per_s, None))
+
+
 def multiplied(stages: Stages, begin_s: float, end_s: float, factor: int) -> Stages:
     """Return stages with `factor` times the rate in a period. The last rate goes on, as in a schedule."""
     if (final := stages[-1]).duration_s is not None:

@@ -114,7 +114,7 @@ def _create_testbed(request: RunRequest, printer: Printer) -> Testbed:
     plan, launch = resolved.plan, resolved.launch
     if launch.may_be_endless and plan.load.run_time is None and not (request.web or resolved.stages_s):
         printer.say("no run time (-t) is given: the load runs until the script ends it or you press Ctrl-C")
-    users = max(plan.load.users, WEB_USERS) if request.web else plan.load.users
+    users = max(plan.load.users, WEB_USERS if request.web else launch.most_users)
     if plan.load.classes or not request.web:  # WEB_USERS allows for a script's Loads, without importing it
         users += resolved.class_users
     directory = request.directory or RunDirectory.create(request.root, request.name)

@@ -20,6 +20,7 @@ from swarmproof.load.locust_adapter.environment.parts import options_of, runner_
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.options.plan_context import PLAN_CONTEXT
 from swarmproof.load.options.profiles import profile_of
+from swarmproof.records.loads.steering import SteeringFiles
 from swarmproof.records.run.read_protocol import end_load_file
 from swarmproof.records.run_directory import RunDirectory
 
@@ -57,6 +58,8 @@ class PlannedTimes:
         if run and (plan := PLAN_CONTEXT.get(self._environment)):
             if scheduler := SCHEDULER.get(self._environment):
                 self._timers.spawn(guarded(scheduler.serve_spikes), run)
+                if SteeringFiles(run).exist():
+                    self._timers.spawn(self._follow_search, scheduler, run, start_ns)
             if warm_s := warm_up_s(self._environment):
                 self._timers.spawn(self._warm_up, start_ns / NS_PER_S + warm_s)
             if plan.paired_run or not options_of(self._environment).run_time:
@@ -82,6 +85,14 @@ class PlannedTimes:
         request = end_load_file(run)
         while not request.exists():
             gevent.sleep(_LOOK_EVERY_S)
+        self._end_now()
+
+    @guarded
+    def _follow_search(self, scheduler: LoadScheduler, run: RunDirectory, start_ns: int) -> None:
+        scheduler.serve_search(run, start_ns)
+        self._end_now()
+
+    def _end_now(self) -> None:
         if self._scheduler:
             self._scheduler.end_now()
         else:

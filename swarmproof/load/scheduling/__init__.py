@@ -7,6 +7,7 @@
     executor.py           their base; `rates.py` starts work when it is due, and `loops.py` when a user is free
     user_pool.py          starts and stops the users of a class with a `Load`; Locust's dispatcher has all others
     spikes.py             multiplies any load for the fault `spike`, with `added_users.py`
+    steering.py           changes the rates and the users when `swarmproof capacity` asks for it
 
 A single process has a coordinator and a participant, which exchange the same messages (`messages.py`).
 

@@ -15,7 +15,7 @@ from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.membership.heartbeats import is_silent
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.options.run_settings import RunSettings
-from swarmproof.load.scheduling.group_coordinator import GroupCoordinator
+from swarmproof.load.scheduling.group_coordinator import MESSAGE_NS, GroupCoordinator
 from swarmproof.load.scheduling.messages import GroupStatus
 from swarmproof.load.scheduling.timing.open_load import schedule_for
 from swarmproof.records.breakdown.steps import has_one_level
@@ -31,6 +31,8 @@ _ALL_READY_WITHIN_NS: Final = 2 * NS_PER_S
 _LOOK_EVERY_S: Final = 0.1
 #: Changes of the workers are noticed within this time. A group that may be done is examined at once.
 _UPDATE_EVERY_S: Final = 0.25
+#: How far ahead a single process changes its own rates.
+_LOCAL_CHANGE_NS: Final = 50_000_000
 #: The name under which a local runner sends messages to itself.
 _LOCAL: Final = "local"
 
@@ -120,6 +122,15 @@ class Coordinator:
     def _add_spike(self, group: GroupCoordinator, begin_ns: int) -> int:
         zero_ns, (end_ns, factor) = self.origin_ns + group.start_ns, self._spikes[begin_ns]
         return group.multiply(begin_ns - zero_ns, end_ns - zero_ns, factor)
+
+    def steer(self, rates: Mapping[str, float], most_users: int) -> int:
+        """Change the rates of these groups as soon as all workers can know of it, and return that time (monotonic)."""
+        at_ns = monotonic_ns() + (_LOCAL_CHANGE_NS if self._is_alone else MESSAGE_NS)
+        for name, per_s in rates.items():
+            group = self.groups[name]
+            group.steer(at_ns - self.origin_ns - group.start_ns, per_s, most_users)
+        self._update()
+        return at_ns
 
     def stop(self) -> None:
         """Locust tells the workers only after the master's listeners of `test_stop`, which may take long."""

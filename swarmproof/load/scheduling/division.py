@@ -20,6 +20,9 @@ class Seats:
         self._free = set(range(count))
         self._withdrawn: dict[str, set[int]] = {}
 
+    def add(self, seats: range) -> None:
+        self._free.update(seats)
+
     def deal(self, workers: Sequence[str]) -> set[str]:
         """Give each free seat to the first of the workers that have the fewest. Returns those that got any."""
         fewest = sorted((len(self.held.setdefault(worker, set())), rank) for rank, worker in enumerate(workers))

@@ -16,7 +16,8 @@ from swarmproof.load.scheduling.division import Iterations, Seats, deal_position
 from swarmproof.load.scheduling.messages import LAST_ARRIVALS_S, SHARED, GroupOrder, GroupStatus
 from swarmproof.load.scheduling.timing.arrivals import ArrivalSchedule
 from swarmproof.records.loads.outcome import Ending, GroupOutcome
-from swarmproof.records.loads.profile import REQUESTS, LoadGroup
+from swarmproof.records.loads.profile import REQUESTS, LoadGroup, stored
+from swarmproof.records.rates import changed_at
 
 logger = logging.getLogger(__name__)
 
@@ -36,6 +37,7 @@ class GroupCoordinator:
         self.group, self._schedule, self._is_alone = group, schedule, is_alone
         self._planned = schedule
         self._spikes: dict[int, tuple[int, int, int]] = {}  # by their begin
+        self._steered_ns = 0
         self.start_ns = round(group.start_s * NS_PER_S)
         #: Until `start_at`, it must not be updated, and `start_ns` is only an estimate.
         self.is_waiting = group.is_waiting
@@ -92,6 +94,19 @@ class GroupCoordinator:
         self._schedule = self._planned.with_spikes(list(self._spikes.values()))
         self._tell(self.statuses)
         return self.due(end_ns) - self.due(begin_ns)
+
+    def steer(self, at_ns: int, per_s: float, most_users: int) -> None:
+        """Change a constant rate from then on, and raise the limit of a `Load`. Call `update` before `take_orders`."""
+        assert self._planned is not None
+        group = self.group
+        self.group |= LoadGroup(rate=stored(changed_at(group.rate_stages, at_ns / NS_PER_S, per_s)))
+        if not group.is_common and most_users > group.max_users:
+            self.group |= LoadGroup(max_users=most_users)
+            self._seats.add(range(group.max_users, most_users))
+            self._cycle = 1 if self._is_alone else min(most_users, _CYCLE)
+        self._planned, self._steered_ns = self._planned.with_stages(self.group.rate_stages), at_ns
+        self._schedule = self._planned.with_spikes(list(self._spikes.values()))
+        self._tell(self.statuses)
 
     def note(self, worker: str, status: GroupStatus) -> None:
         self.statuses[worker] = status
@@ -168,6 +183,8 @@ class GroupCoordinator:
             positions=self._positions.get(worker, []),
             cycle=self._cycle,
             spikes=list(self._spikes.values()),
+            rate=self.group.rate if self._steered_ns else (),
+            steered_ns=self._steered_ns,
             grants={key: (self._iterations.granted(worker, key), self._is_last_grant(key)) for key in keys},
         )
 
@@ -257,11 +274,12 @@ class GroupCoordinator:
         if self._schedule is None:
             return 0
         before, end_ns = self._schedule.due_before, now_ns if self.end_ns is None else min(now_ns, self.end_ns)
-        return sum(
+        scheduled = sum(
             before(min(to_ns, end_ns)) - before(min(from_ns, end_ns))
             for (from_ns, is_due), (to_ns, _) in pairwise([*self._periods, (end_ns, False)])
             if is_due
         )
+        return scheduled - sum(status.withdrawn for status in self.statuses.values())
 
     def due_tolerance(self) -> int:
         """Return by how much the workers' counts may differ from `due`, since they hear of a stop a little late."""

@@ -36,6 +36,9 @@ class GroupOrder:
     cycle: int = 1
     #: The begin, the end and the factor of each spike of the rate so far.
     spikes: Sequence[tuple[int, int, int]] = ()
+    #: The stages of a rate that a search has changed, and when it last did so. Waiting arrivals are withdrawn then.
+    rate: Sequence[tuple[float, float, float]] = ()
+    steered_ns: int = 0
     #: By key, the iterations granted so far, and whether no more will follow. Unchanged keys may be missing.
     grants: Mapping[int, tuple[int, bool]] = field(default_factory=dict)
 
@@ -67,6 +70,8 @@ class GroupStatus:
     dropped: int = 0
     unissued: int = 0
     waited_at_limit: int = 0
+    #: Arrivals that no longer count as due; see `GroupOrder.steered_ns`.
+    withdrawn: int = 0
     #: The users of a class with a `Load`: now, and at most.
     users: int = 0
     peak_users: int = 0

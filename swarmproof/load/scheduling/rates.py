@@ -59,6 +59,8 @@ class RateExecutor(Executor):
         self._share: ArrivalShare | None = None
         self._planned = schedule
         self._spikes: Sequence[tuple[int, int, int]] = []
+        self._rate: Sequence[tuple[float, float, float]] = ()
+        self._steered_ns = self._withdrawn_ns = 0
 
     @property
     def started(self) -> int:
@@ -72,13 +74,16 @@ class RateExecutor(Executor):
             self._arrivals.end_at(self.leave_ns - self.start_ns)
         if order.end_ns is not None:
             self._arrivals.end_at(order.end_ns)
-        if order.spikes and order.spikes != self._spikes:
+        self._steered_ns = order.steered_ns
+        if is_steered := bool(order.rate) and order.rate != self._rate:
+            self._rate, self._planned = order.rate, self._planned.with_stages(LoadGroup(rate=order.rate).rate_stages)
+        if is_steered or (order.spikes and order.spikes != self._spikes):
             self._spikes = order.spikes
             self._arrivals.reschedule(self._planned.with_spikes(order.spikes))
             if self._share:
                 self._take_share(self._share)  # the next arrival may be due earlier now
         share = ArrivalShare(order.share_from_ns, tuple(order.positions), order.cycle)
-        if self._share is None or share.index != self._share.index:
+        if self._share is None or (share.index, share.count) != (self._share.index, self._share.count):
             if self._share and (late_ns := monotonic_ns() - self.start_ns - share.from_ns) > 0:
                 logger.warning(
                     "arrivals were redistributed %.1f s before this worker was notified: some in that period were "
@@ -101,6 +106,9 @@ class RateExecutor(Executor):
 
     def tick(self) -> None:
         super().tick()
+        if self._withdrawn_ns < self._steered_ns <= monotonic_ns() - self.start_ns:
+            self._withdrawn_ns = self._steered_ns
+            self.state.withdrawn += self._withdraw(self.start_ns + self._steered_ns)
         self._arrivals.expire(monotonic_ns())
         self._report()
 
@@ -114,6 +122,10 @@ class RateExecutor(Executor):
     def _close(self) -> None:
         """Hand out nothing more, and count what was due. It may be called again."""
         raise NotImplementedError
+
+    def _withdraw(self, before_ns: int) -> int:
+        """Give up the waiting arrivals that were due before this time, and return their number."""
+        return self._arrivals.withdraw(before_ns)
 
     def _backlog(self) -> int:
         """Return how many arrivals were taken from the schedule, but still wait for a user."""
@@ -346,6 +358,15 @@ class TaskRate(RateExecutor):
         before_ns = monotonic_ns() - self._arrivals.max_lateness_ns
         while user_class.backlog and user_class.backlog[0] < before_ns:
             self._arrivals.drop(user_class.backlog.popleft())
+
+    def _withdraw(self, before_ns: int) -> int:
+        taken = 0
+        for user_class in self._classes.values():
+            while user_class.backlog and user_class.backlog[0] < before_ns:
+                user_class.backlog.popleft()
+                taken += 1
+        self._arrivals.issued -= taken
+        return taken + super()._withdraw(before_ns)
 
     def _backlog(self) -> int:
         return sum(len(user_class.backlog) for user_class in self._classes.values())

@@ -34,6 +34,7 @@ from swarmproof.load.scheduling.participant import Participant, Statuses
 from swarmproof.load.scheduling.prospects import Prospects
 from swarmproof.load.scheduling.rates import RequestRate
 from swarmproof.load.scheduling.spikes import Spikes
+from swarmproof.load.scheduling.steering import Steering
 from swarmproof.load.scheduling.timing.arrival_queue import ARRIVAL_QUEUE
 from swarmproof.load.scheduling.timing.open_load import check_options
 from swarmproof.load.startup.script_output import warn_on_console
@@ -167,6 +168,14 @@ class Scheduler:
     def serve_spikes(self, run: RunDirectory) -> None:
         """Multiply the load whenever the supervisor asks for it. It never returns."""
         self._spikes.serve(SpikeFiles(run), self._coordinator)
+
+    def serve_search(self, run: RunDirectory, start_ns: int) -> None:
+        """Change the load whenever a search asks for it. Return when it is to end."""
+
+        def note_stages(changed: LoadProfile) -> None:
+            self.profile |= changed
+
+        Steering(self._environment, self._coordinator, note_stages).serve(run, start_ns)
 
     def outcomes(self) -> dict[str, GroupOutcome]:
         return self._coordinator.outcomes() if self._coordinator else {}

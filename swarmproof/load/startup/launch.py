@@ -40,6 +40,8 @@ class Launch:
     has_class_picker: bool = False
     #: Whether it is `swarmproof try`.
     is_rehearsal: bool = False
+    #: The number of users to which a search may raise those of the plan.
+    most_users: int = 0
     #: False if something else decides about failed requests: a search, or `--exit-code-on-error 0`.
     has_default_limit: bool = True
     #: Whether it is one side of `swarmproof compare`, which starts the load, pauses it, and may end it.

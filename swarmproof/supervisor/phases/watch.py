@@ -119,12 +119,13 @@ class PhaseWatch:
         held = [fault for fault in state.faults.held if not 0 < (fault.healed_ns or 0) < end_s * NS_PER_S]
         faults = self._faults()
         faults = faults._replace(held=held, healed=[fault for fault in faults.healed if fault not in held])
+        length_s = self.length_s and min(self.length_s, info.load.run_time_s or self.length_s)  # a search shortens it
         if is_interrupted:
             cause = phases.BY_HAND
         elif self.has_ended_load and not info.load.aborted:
             cause = self._ending.cause
         elif info.load.is_complete or (
-            self._tail is None and self.length_s and end_s - self._start_s >= self.length_s - _EARLY_BY_S
+            self._tail is None and length_s and end_s - self._start_s >= length_s - _EARLY_BY_S
         ):
             cause = phases.RUN_TIME
         elif info.pairing.id and end_load_file(self._run).exists() and not (has_failed or info.load.aborted):

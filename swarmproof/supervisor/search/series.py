@@ -30,6 +30,7 @@ from swarmproof.faults.schedule import FaultSpec
 from swarmproof.load.startup.script_output import HOST_MARK, hosts_in, with_hosts_wrapped
 from swarmproof.records.histories.resource_notes import SEARCH_VARIABLE
 from swarmproof.records.junit_file import requested_junit_file
+from swarmproof.records.loads.steering import SteeringFiles, SteeringOrder
 from swarmproof.records.periods import show_s
 from swarmproof.records.run_directory import (
     PLAN_TOML,
@@ -45,8 +46,8 @@ from swarmproof.report.numbers import some
 from swarmproof.report.result import headline_of
 from swarmproof.report.terminal import printable
 from swarmproof.report.text.printer import Printer
-from swarmproof.supervisor.api.errors import RunError, RunTimeout
-from swarmproof.supervisor.api.runner import run_in_child
+from swarmproof.supervisor.api.errors import RunError
+from swarmproof.supervisor.api.runner import ChildRun
 from swarmproof.supervisor.plan.errors import PlanError
 from swarmproof.supervisor.plan.redacted import format_without_secrets
 from swarmproof.supervisor.search.disk_limit import DiskLimit
@@ -183,9 +184,29 @@ class RunSeries:
         values = values | {"seed": self.base.plan.seed if seed is None else seed}
         load_s = float(values["load"].get("run_time", "0s").removesuffix("s")) or self.base.least_load_s(faults)
         trial = self._new_trial(label, values["seed"], load_s)
-        (trial.directory / PLAN_TOML).write_text(format_without_secrets(values, self.base.file), "utf-8")
-        request = {"plan": values, "options": {}, "shown_as": str(trial.directory / PLAN_TOML)}
-        return self._execute(trial, load_s, request, may_not_start=may_not_start)
+        return self._execute(trial, load_s, self._request_for(trial, values), may_not_start=may_not_start)
+
+    @contextlib.contextmanager
+    def steer(
+        self, label: str, values: Values, least_s: float, most_users: int
+    ) -> Iterator[tuple[SeriesTrial, ChildRun]]:
+        """Start a variant whose load the caller changes. The caller ends it in time, and waits for the process.
+
+        Errors: OutOfTime unless `least_s` of load fit into the budget; after the block, HarnessError and PlanError.
+        """
+        trial = self._new_trial(label, self.base.plan.seed, least_s)
+        SteeringFiles(RunDirectory(trial.directory)).ask(SteeringOrder())
+        request = self._request_for(trial, values | {"seed": trial.seed}) | {"launch": {"most_users": most_users}}
+        with self._running(trial, request) as child:
+            yield trial, child
+
+    def write_plan(self, path: Path, values: Values) -> None:
+        """Store a variant for `swarmproof run`, by default with the seed of the series."""
+        path.write_text(format_without_secrets({"seed": self.base.plan.seed} | values, self.base.file), "utf-8")
+
+    def _request_for(self, trial: SeriesTrial, values: Values) -> dict[str, Any]:
+        self.write_plan(trial.directory / PLAN_TOML, values)
+        return {"plan": values, "options": {}, "shown_as": str(trial.directory / PLAN_TOML)}
 
     def run_as_given(self, source: str, options: Mapping[str, Any], seed: int) -> SeriesTrial:
         """Run the plan as `swarmproof run` does. Errors: OutOfTime, HarnessError, PlanError."""
@@ -215,18 +236,30 @@ class RunSeries:
     def _execute(
         self, trial: SeriesTrial, load_s: float, request: dict[str, Any], *, may_not_start: bool = False
     ) -> SeriesTrial:
+        with self._running(trial, request, may_not_start=may_not_start) as child:
+            if not child.wait(max(self.left_s, 0.001)):
+                self.say("     stopped at the end of the time budget; it does not count")
+                raise OutOfTime
+        if trial.result is not None:
+            self._overheads_s.append(max(0.0, trial.wall_s - load_s))
+        return trial
+
+    @contextlib.contextmanager
+    def _running(
+        self, trial: SeriesTrial, request: dict[str, Any], *, may_not_start: bool = False
+    ) -> Iterator[ChildRun]:
+        """Start the run, and add it to the series after the block. An exception stops it, and it does not count."""
         base, began = self.base, time.monotonic()
-        launch = base.launch if self._command == "repeat" else {**base.launch, "has_default_limit": False}
+        launch = {**base.launch, **request.get("launch", {})}
+        launch |= {} if self._command == "repeat" else {"has_default_limit": False}
         request |= {"directory": str(trial.directory), "file": base.file and str(base.file), "launch": launch}
         request["name"] = base.name
         request["options"]["only_summary"] = True
         variables = self._variables | ({SEARCH_VARIABLE: self._command} if self._command in _WITHOUT_RACES else {})
         try:
-            with self._showing(trial):
-                trial.result = run_in_child(request, variables, timeout=max(self.left_s, 0.001))
-        except RunTimeout:
-            self.say("     stopped at the end of the time budget; it does not count")
-            raise OutOfTime from None
+            with self._showing(trial), ChildRun(request, variables) as child:
+                yield child
+            trial.result = child.result()
         except RunError as error:
             trial.error = str(error)
         except PlanError as error:
@@ -238,7 +271,6 @@ class RunSeries:
         trial.wall_s = time.monotonic() - began
         trial.read_published_reason()
         if trial.result is not None:
-            self._overheads_s.append(max(0.0, trial.wall_s - load_s))
             self._pass_on_warnings(trial.result.output)
             if not (self.trials or base.plan.target):
                 self._correct_destination(trial.result.output)
@@ -246,7 +278,6 @@ class RunSeries:
         self.trials.append(trial)
         if not trial.counts:
             raise HarnessError(trial)
-        return trial
 
     def _correct_destination(self, output: str) -> None:
         """Only a run shows the hosts that listeners or `config-users` set."""

@@ -63,6 +63,7 @@ def test_max_rate_is_never_exceeded_and_gives_a_lower_bound(tmp_path):
     result = on_running_server(tmp_path, 1000, "queue", "--max-rate", "20/s", threshold=("--threshold", "p99 < 3s"))
     assert (result["at_least"], result["upper_per_s"], result["recovers"]) == (True, None, None)
     assert max(step["level"] for step in result["steps"]) == 20
+    assert all(Path(step["plan"]).is_file() for step in result["steps"])
     assert_found(result, 20)
 
 

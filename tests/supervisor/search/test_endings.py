@@ -42,15 +42,19 @@ def summary_in(folder):
 
 @pytest.mark.extended
 @pytest.mark.parametrize(
-    "words",
-    [("run", "--repeat", "3", "-t", "2s"), ("capacity", "--threshold", "p99 < 1s")],
-    ids=lambda words: words[0],
+    ("words", "sign", "runs"),
+    [
+        (("run", "--repeat", "3", "-t", "2s"), "002-*/run.json", 1),
+        (("capacity", "--threshold", "p99 < 1s"), "001-*/steps/01-*", 0),
+    ],
+    ids=["run", "capacity"],
 )
-def test_a_closed_terminal_ends_a_series_as_sigterm_does(tmp_path, words):
+def test_a_closed_terminal_ends_a_series_as_sigterm_does(tmp_path, words, sign, runs):
     words = (words[0], write_plan(tmp_path, "safe"), *words[1:], "--markdown", "out.md")
-    assert close_the_terminal(tmp_path, "runs/*/002-*/run.json", *words) == 143
+    assert close_the_terminal(tmp_path, f"runs/*/{sign}", *words) == 143
     result = summary_in(tmp_path)
-    assert (result["ending"], result["exit_code"], len(result["runs"])) == ("terminated", 143, 1)
+    assert (result["ending"], result["exit_code"], len(result["runs"])) == ("terminated", 143, runs)
+    assert not any(step["outcome"] == "passed" for step in result.get("steps", ()))
     assert (tmp_path / "out.md").is_file()
 
 
@@ -94,11 +98,18 @@ def test_a_harness_error_stops_repeat_and_is_no_sample(tmp_path, script):
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("words", [("explore",), ("capacity", "--threshold", "p99 < 1s")], ids=lambda words: words[0])
-def test_a_harness_error_stops_a_search(tmp_path, words):
-    result = command(tmp_path, words[0], plan_with(tmp_path, UNWRITABLE_FILE), *words[1:])
+def test_a_harness_error_stops_a_search(tmp_path):
+    result = command(tmp_path, "explore", plan_with(tmp_path, UNWRITABLE_FILE))
     assert (result["exit_code"], result["ending"], len(result["runs"])) == (3, "error", 2)
-    assert len(result.get("rows") or result["steps"]) == 1
+    assert len(result["rows"]) == 1
+
+
+@pytest.mark.extended
+def test_a_harness_error_lets_no_step_of_its_load_pass(tmp_path):
+    plan = plan_with(tmp_path, "mkdir {data}/../../../records.json")
+    result = command(tmp_path, "capacity", plan, "--threshold", "p99 < 3s", "--max-users", "4")
+    assert (result["exit_code"], result["ending"], result["capacity_per_s"]) == (3, "error", None)
+    assert {step["outcome"] for step in result["steps"]} == {"unknown"}
 
 
 @pytest.mark.extended

@@ -6,13 +6,13 @@ from swarmproof.judge.limit_language.limits import read_limit
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
 from swarmproof.supervisor.search.capacity.goal import Goal
 from swarmproof.supervisor.search.capacity.loads import LevelStage
-from swarmproof.supervisor.search.capacity.overload import judge
+from swarmproof.supervisor.search.capacity.overload import calm_since, judge
 
 START_S, RATE, OVERLOAD_S, WATCHED_S = 1000, 50, 4, 16
 STAGES = [LevelStage(2 * RATE, OVERLOAD_S), LevelStage(RATE, WATCHED_S)]
 
 
-def judged(failing, limit="p99"):
+def recorded(failing):
     """`failing`: the seconds after the overload in which every request fails. Every third second has a rare one."""
     recorder = LatencyRecorder()
     for second in range(-OVERLOAD_S, WATCHED_S + 1):
@@ -23,8 +23,12 @@ def judged(failing, limit="p99"):
             recorder.record(name, at_ns, at_ns, at_ns + 10**6, FAILED if second in failing else OK)
     store = LatencyStore(start_ns=(START_S - OVERLOAD_S) * 10**9, end_ns=(START_S + WATCHED_S + 1) * 10**9 - 1)
     store.add(recorder.take())
-    elapsed_s = START_S - store.span().begin_s - 0.01
-    return judge(store, Goal((read_limit(limit, "< 1s"),)), STAGES, elapsed_s, RATE)[:2]
+    return store
+
+
+def judged(failing, limit="p99"):
+    watched = START_S - 0.01, START_S + WATCHED_S
+    return judge(recorded(failing), Goal((read_limit(limit, "< 1s"),)), STAGES, watched, RATE)[:2]
 
 
 @pytest.mark.parametrize(
@@ -43,6 +47,14 @@ def judged(failing, limit="p99"):
 )
 def test_a_recovery_lasts_until_the_end(failing, expected):
     assert judged(failing) == expected
+
+
+@pytest.mark.parametrize(
+    ("failing", "watched_s", "calm_s"), [([-1], 2, None), ([-1], 3, 0), ([1], 4, None), ([1], 5, 2)]
+)
+def test_a_drain_ends_after_three_periods_within_the_limits(failing, watched_s, calm_s):
+    goal, seconds = Goal((read_limit("p99", "< 1s"),)), range(START_S, START_S + watched_s)
+    assert calm_since(recorded(failing), goal, RATE, seconds, 1) == (None if calm_s is None else START_S + calm_s)
 
 
 def test_a_second_without_a_rare_request_does_not_break_its_threshold():

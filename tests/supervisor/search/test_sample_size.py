@@ -4,11 +4,12 @@ import pytest
 
 from swarmproof.judge.limit_language.limits import read_limit, split_limit
 from swarmproof.records.measurements.latency import FAILED, OK
-from swarmproof.supervisor.search.capacity.finder import MAX_STRETCH_S, CapacityFinder, longer_hold_s
+from swarmproof.supervisor.search.capacity.finder import CapacityFinder
 from swarmproof.supervisor.search.capacity.goal import Goal
 from swarmproof.supervisor.search.capacity.results import CapacityResult
 from swarmproof.supervisor.search.capacity.sample_size import sample_size
 from swarmproof.supervisor.search.capacity.step import CapacityStep
+from swarmproof.supervisor.search.capacity.stepper import MAX_STRETCH_S, needed_s
 from tests.supervisor.search.truth.runs import log_of, open_search, write_plan
 from tests.supervisor.search.windows import window_of
 
@@ -41,7 +42,7 @@ def test_few_requests_decide_only_what_more_could_not_change(limit, counts, purp
     goal = Goal((read_limit(*split_limit(limit)),), by_rate=False)
     breaches = list(window.breaches(goal, None))
     step = CapacityStep(3, 3, purpose, None, breaches, measured_s=hold_s, size=sample_size(window, goal, breaches))
-    assert ("longer" if longer_hold_s(step, hold_s) > hold_s else step.outcome) == outcome
+    assert ("longer" if needed_s(step) > hold_s else step.outcome) == outcome
 
 
 THINKER = """
@@ -57,14 +58,17 @@ class Visitor(HttpUser):
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize(("think_s", "least"), [(0.4, 40), (8, 3)])
+@pytest.mark.parametrize(("think_s", "least"), [(0.4, 40), (8, 1)])
 def test_a_user_who_thinks_gets_a_longer_step(tmp_path, think_s, least):
     plan = write_plan(tmp_path, THINKER.format(think_s), {"front": "worker thread 0"})
     series, goal = open_search(plan, ["p95 < 5s"], 10)
     finder = CapacityFinder(series, goal)
-    series.conduct(lambda: finder.bracket.measure(1, False), lambda: CapacityResult(finder, series).summary(), ())
+    is_confirming = least > 1
+    series.conduct(
+        lambda: finder.bracket.measure(1, is_confirming), lambda: CapacityResult(finder, series).summary(), ()
+    )
     step = finder.steps[-1]
-    assert (finder.steps[0].outcome, step.outcome) == ("unknown", "passed"), step.reason
+    assert (len(finder.steps), step.outcome) == (1, "passed"), step.reason
     assert least <= step.size.present <= len(log_of(step.trial.directory, "front"))
 
 

@@ -3,6 +3,7 @@
 import json
 import shutil
 import tomllib
+from contextlib import nullcontext
 from types import SimpleNamespace
 
 import pytest
@@ -122,7 +123,8 @@ def test_only_a_finished_search_says_not_reproduced(folder, tmp_path, monkeypatc
         )
 
     verdict = json.loads((folder / "original/verdict.json").read_text())
-    monkeypatch.setattr("swarmproof.supervisor.search.series.run_in_child", run)
+    child = SimpleNamespace(wait=lambda _: True, result=run)
+    monkeypatch.setattr("swarmproof.supervisor.search.series.ChildRun", lambda *_: nullcontext(child))
     assert shrink_run(folder / "original", None, tmp_path / "bug.toml", SeriesSettings(tmp_path, quiet=True)) != 0
     result = json.loads(next(tmp_path.glob("*/summary.json")).read_text())
     written = result["plan_file"] and len(load_plan(result["plan_file"])[1].fault)

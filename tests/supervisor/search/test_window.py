@@ -79,3 +79,11 @@ def test_a_tolerance_for_one_name_leaves_the_others_alone(goal, refused, expecte
 def test_events_with_a_time_of_zero_are_no_throughput():
     tokens = [("WSR token", due_s, due_s, OK) for _, due_s, _, _ in queue(900, 10**5)]
     assert window_of([*queue(100, 10**5), *tokens]).throughput()[0] == 100
+
+
+@pytest.mark.parametrize(("first_s", "is_falling"), [(0.9, True), (0.1, False)])
+def test_times_that_fall_have_not_settled(first_s, is_falling):
+    ends_s = [2 + number / 20 for number in range(80)]
+    window = window_of(("GET /", end_s - (first_s if end_s < 3 else 0.1), end_s, OK) for end_s in ends_s)
+    assert window.is_falling() == is_falling
+    assert window.start - window.first_sent_s() == pytest.approx(first_s, rel=0.05)

@@ -98,12 +98,16 @@ class ArrivalSchedule:
         self._kind = kind
         self._seed = seed
 
+    def with_stages(self, stages: Sequence[Stage]) -> ArrivalSchedule:
+        """Replace the stages. The arrivals before their first difference do not change."""
+        return ArrivalSchedule(stages, self._kind, self._seed)
+
     def with_spikes(self, spikes: Sequence[tuple[int, int, int]]) -> ArrivalSchedule:
         """Multiply the rate, each time from an offset to another by a factor. Earlier arrivals do not change."""
         stages = self._stages
         for begin_ns, end_ns, factor in spikes:
             stages = multiplied(stages, begin_ns / NS_PER_S, end_ns / NS_PER_S, factor)
-        return ArrivalSchedule(stages, self._kind, self._seed)
+        return self.with_stages(stages)
 
     def due_before(self, offset_ns: int) -> int:
         """How many arrivals the schedule has before this time."""
@@ -265,6 +269,10 @@ class Arrivals:
             count = self._pass(min(before_ns, (second + 1) * NS_PER_S))
             self.dropped += count
             self.dropped_by_second[second] += count
+
+    def withdraw(self, before_ns: int) -> int:
+        """Hand out nothing more that was due before this time, and return how many arrivals that leaves out."""
+        return self._pass(before_ns)
 
     def close(self, now_ns: int) -> None:
         """The run is being stopped: nothing more is handed out; what was due by now is counted."""

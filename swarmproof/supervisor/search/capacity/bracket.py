@@ -11,12 +11,17 @@ RESOLUTION: Final = 1.031
 #: A lower bound, which is all that a doubtful step leaves, is not worth that many steps.
 _DOUBTFUL_RESOLUTION: Final = 1.3
 #: Nor is the exact number of users, where more of them no longer raise the throughput.
-_FLAT_RESOLUTION: Final = 1.1
+_FLAT_RESOLUTION: Final = 1.06
 _BELOW_DOUBT: Final = 0.85
-#: Multiples of an overloaded step's estimate. The first two end the search if the estimate is right.
-_GUESSES: Final = (0.986, 1.014, 0.9, 1.1)
+#: The `growth` of a step in which users already queue aims so far beyond the limit that it predicts.
+OVERSHOOT: Final = 1.5
+#: Multiples of an overloaded step's estimate. The first two end the search if the estimate is right, and the
+#: confirmation then only prolongs the second.
+_GUESSES: Final = (1.014, 0.986, 0.9, 1.1)
+#: The same for users. Their estimate is too high, since the times of a lighter load scatter more.
+_GUESSES_OF_USERS: Final = (0.94, 0.89, 0.8)
 #: After each failed confirmation the load is lowered by the next of these factors.
-_RETREATS: Final = (0.97, 0.94, 0.88, 0.75, 0.5)
+_RETREATS: Final = (0.97, 0.96, 0.94, 0.88, 0.75, 0.5)
 #: A system that fails at this share of the first load fails for another reason than load.
 _LOWEST_SHARE: Final = 1 / 50
 
@@ -42,7 +47,7 @@ class MeasuredLevel(Protocol):
 
 @dataclass
 class Bracket[P: MeasuredLevel]:
-    """`measure(level, confirming)` runs a step. Levels are rates, or users if `whole`."""
+    """`measure(level, confirming)` runs a step, which may stop at a lower level. Levels are users if `whole`."""
 
     measure: Callable[[float, bool], P]
     whole: bool = False
@@ -65,8 +70,8 @@ class Bracket[P: MeasuredLevel]:
 
     def _try(self, level: float) -> None:
         step = self.measure(level, False)
-        if not (step.passed or step.estimate or step.is_hopeless or self._is_expected(level)):
-            step = self.measure(level, False)  # one stall of the machine must not cap the whole search
+        if not (step.passed or step.estimate or step.is_hopeless or self._is_expected(step.level)):
+            step = self.measure(step.level, False)  # one stall of the machine must not cap the whole search
         if step.passed:
             self.passing = step
         else:
@@ -84,9 +89,8 @@ class Bracket[P: MeasuredLevel]:
     def _guesses(self) -> Iterator[float]:
         if self.failing is None or not (estimate := self.failing.estimate):
             return iter(())
-        return iter(
-            [self._rounded(estimate * factor) for factor in ((_BELOW_DOUBT,) if self.failing.doubt else _GUESSES)]
-        )
+        factors = (_BELOW_DOUBT,) if self.failing.doubt else _GUESSES_OF_USERS if self.whole else _GUESSES
+        return iter([self._rounded(estimate * factor) for factor in factors])
 
     def _between(self, guesses: Iterator[float], lowest: float) -> float:
         """The next level, or 0 if the bracket is narrow enough."""
@@ -99,6 +103,9 @@ class Bracket[P: MeasuredLevel]:
         ):
             return 0
         middle = self._rounded(math.sqrt(low * high) + 0.5 * self.whole) if low else self._rounded(high / GROWTH)
+        if self.whole and (passing := self.passing):  # a pass close to its limit leaves little room
+            predicted = max(passing.growth / OVERSHOOT, self._resolution(passing, self.failing))
+            middle = min(middle, max(self._rounded(low * predicted), low + 1))
         middle = max(middle, lowest)
         level = next((guess for guess in guesses if max(low * 1.005, lowest) <= guess < high / 1.005), middle)
         return level if low < level < high else 0
@@ -113,7 +120,8 @@ class Bracket[P: MeasuredLevel]:
                 self.passing, self.is_confirmed = step, True
                 return
             self.passing, self.failing = None, step
-            level = min(self._rounded(level * min(factor, _BELOW_DOUBT if step.doubt else 1)), level - self.whole)
+            likely = min(level, step.estimate or level) if self.whole else level
+            level = min(self._rounded(likely * min(factor, _BELOW_DOUBT if step.doubt else 1)), level - self.whole)
             if level < lowest:
                 return
 

@@ -12,6 +12,7 @@ from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.checks.performance.stalled_limits import Delays
 from swarmproof.judge.limit_language.limits import Limit, Result
 from swarmproof.judge.limit_language.selectors import expanded, is_each, limit_on, limits_by_name
+from swarmproof.records.breakdown.stage_period import StagePeriod
 from swarmproof.report.contents import Contents
 from swarmproof.supervisor.search.capacity.goal import DEFAULT_FAILURES, Goal
 from swarmproof.supervisor.search.capacity.window import Breach, MeasuredWindow, name_of
@@ -28,6 +29,8 @@ class StepLimits:
     goal: Goal
     window: MeasuredWindow
     contents: Contents
+    #: The same seconds, if the run has others. Only what hung or was missing in them then counts.
+    period: StagePeriod | None = None
     _readings: dict[Limit, OfSamples | None] = field(default_factory=dict, init=False)
 
     def unproven(self) -> Iterator[Breach]:
@@ -59,7 +62,7 @@ class StepLimits:
     @cached_property
     def empty(self) -> list[EmptyArrivals]:
         """The classes whose tasks sent nothing. The result is a rate of all, whichever the limits name."""
-        return list(empty_arrivals(self.contents.latency, self.contents.info))
+        return list(empty_arrivals(self.contents.latency, self.contents.info, self.period and self.period.seconds))
 
     @cached_property
     def _limits(self) -> list[Limit]:
@@ -87,7 +90,9 @@ class StepLimits:
         for limit in self._limits:
             names = limits_by_name(store, limit) if is_each(store, limit) else {}
             of_names = OfNames(Outcome.MET, None, names, self._result_of)
-            of_load = OfLoad(Outcome.MET, None, limit, self.contents, empty=self.empty, step=seconds)
+            of_load = OfLoad(
+                Outcome.MET, None, replace(limit, stage=self.period), self.contents, empty=self.empty, step=seconds
+            )
             for reading in (of_names, of_load):
                 if why := decide(reading, Caller.CAPACITY).why:
                     yield f"{limit.left} is unknown: {why.text}"
@@ -99,6 +104,7 @@ class StepLimits:
         return self._readings[limit]
 
     def _read(self, samples: Samples) -> OfSamples:
+        samples = replace(samples, limit=replace(samples.limit, stage=self.period))
         reading = OfSamples.of(samples, samples.figure(), self.contents)
         return replace(reading, faults=self.contents.faults, others=self.goal.limits)
 

@@ -1,56 +1,58 @@
-"""Runs the steps that the bracket asks for: each in a new run, long enough, with enough users and no old backlog."""
+"""Has the steps measured that the bracket asks for: in one load if it can, with enough users and no old backlog."""
 
 import math
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Final
 
 from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.records.rates import MAX_RATE_PER_S
-from swarmproof.supervisor.search.capacity.bracket import GROWTH, RESOLUTION, Bracket
-from swarmproof.supervisor.search.capacity.goal import FAULT_AT_S, Goal
-from swarmproof.supervisor.search.capacity.loads import LevelStage, level_text, per_second, run_stages
-from swarmproof.supervisor.search.capacity.overload import WATCHED_HOLDS, OverloadRecovery, read_recovery, stages_for
-from swarmproof.supervisor.search.capacity.sample_size import MIN_REQUESTS
-from swarmproof.supervisor.search.capacity.step import CapacityStep, read_step
+from swarmproof.supervisor.search.capacity.bracket import GROWTH, OVERSHOOT, RESOLUTION, Bracket
+from swarmproof.supervisor.search.capacity.goal import Goal
+from swarmproof.supervisor.search.capacity.loads import KERNEL_TIMES_BELOW_PER_S, LevelStage, level_text, per_second
+from swarmproof.supervisor.search.capacity.overload import (
+    CLEAR_OVERLOAD,
+    NORMAL,
+    OVERLOAD,
+    WATCHED_HOLDS,
+    OverloadRecovery,
+    rounded,
+    with_verdict,
+)
+from swarmproof.supervisor.search.capacity.step import CONFIRM, DRAIN, SEARCH, CapacityStep
+from swarmproof.supervisor.search.capacity.stepper import CONFIRMING_HOLDS, MAX_STRETCH_S, LoadStepper
 from swarmproof.supervisor.search.capacity.users import UserEstimate
 from swarmproof.supervisor.search.harness_errors import HarnessError
-from swarmproof.supervisor.search.series import RunSeries
+from swarmproof.supervisor.search.series import OutOfTime, RunSeries
 from swarmproof.supervisor.search.trial import SeriesTrial
 from swarmproof.targets.runtime.errors import TargetError
 
 FIRST_RATE_PER_S: Final = 20.0
 FIRST_USERS: Final = 4
-CONFIRMING_HOLDS: Final = 3
-#: A pass on the way up is lengthened only so far, since a confirmation follows. So is a step without any sample.
-MAX_STRETCH_S: Final = 30.0
-#: Users' pauses vary, and a step that is just too short has to be repeated.
-_HOLD_MARGIN: Final = 1.25
 #: The first step under --fault waits this long for a failover. Later ones wait as long as it took.
 FIRST_FAILOVER_S: Final = 10
-#: How many light runs may pass until a system that we did not start has worked off its backlog.
-DRAIN_ATTEMPTS: Final = 8
-#: A backlog shorter than this is gone by the time that the next run has started.
+#: For how long a system that we did not start gets the lightest load to work off its backlog.
+DRAIN_WITHIN_S: Final = 45.0
+#: A backlog shorter than this is gone by the time that the next step is measured.
 DRAINED_S: Final = 0.5
-DRAIN: Final = "drain"
+#: Requests queue if they take so many times as long as in the quickest step. A collapse is at least as great.
+_SLOWER: Final = 1.5
+#: Smaller differences between times come and go with the load on the machine.
+_NOTICEABLE_S: Final = 0.002
 
 
 class SearchStuck(Exception):
     """The search cannot go on; the text says why."""
 
 
-def longer_hold_s(step: CapacityStep, hold_s: float) -> float:
-    """Return for how long to repeat a step that has too few samples; 0 if its outcome can be used."""
-    size = step.size
-    if size is None or size.share >= 1 or step.purpose == DRAIN:
-        return 0.0
-    if not size.present:
-        return MAX_STRETCH_S if hold_s < MAX_STRETCH_S else 0.0
-    each_s = _HOLD_MARGIN * max(hold_s, step.measured_s) / size.present
-    if not step.passed:  # a few more bad samples may decide it, long before it has them all
-        return min(each_s * size.needed, max(MAX_STRETCH_S, GROWTH * hold_s))
-    if step.purpose == "confirm":
-        return each_s * size.needed
-    is_short = size.present < MIN_REQUESTS and hold_s * _HOLD_MARGIN < MAX_STRETCH_S
-    return min(each_s * MIN_REQUESTS, MAX_STRETCH_S) if is_short else 0.0
+def _is_slower(after: CapacityStep, before: CapacityStep, *, by_rate: bool) -> bool:
+    """Whether even quick requests take clearly longer after an overload than before it, and no queue explains that."""
+    if not (after.p50_s and before.p50_s) or after.quick_s < _SLOWER * before.quick_s + _NOTICEABLE_S:
+        return False
+    # By Little's law, a request finds `rate * time` others. If it waits for them all, this is the time of each.
+    after_s = after.p50_s / (1 + after.requests_per_s * after.p50_s)
+    before_s = before.p50_s / (1 + before.requests_per_s * before.p50_s)
+    return (by_rate and after.level <= before.level) or after_s > _SLOWER * before_s
 
 
 class CapacityFinder:
@@ -62,133 +64,217 @@ class CapacityFinder:
         #: Why a system that we did not start failed under light load after an overload.
         self.still_failing = ""
         self._failover_s: int | None = None
+        self._stepper: LoadStepper | None = None
+        #: Otherwise each step has a run of its own.
+        self._shares_load = False
+        #: The overloads among the steps after which the limits were met again.
+        self._recoveries: list[OverloadRecovery] = []
         plan = series.base.plan
-        # A plan's services are started anew for each step, unless the load goes to some other address.
+        # A new run starts a plan's services anew, unless the load goes to some other address.
         self._is_ours = bool(plan.target) and (not plan.load.host or bool(plan.check_references()))
         self._users = UserEstimate(plan, goal, self.steps)
         series.remaining_s = self._remaining_s
 
     def search(self) -> None:
         """Errors: OutOfTime, HarnessError, PlanError, TargetError."""
-        goal = self.goal
-        if goal.by_rate:
-            start = min(FIRST_RATE_PER_S, goal.max_rate_per_s)
-        else:  # nobody knows yet how many requests a user sends
-            start = min(goal.max_users, 1 if goal.max_rate_per_s < MAX_RATE_PER_S else FIRST_USERS)
         try:
-            self.bracket.search(start)
-            self._overload()
+            with self.one_load():
+                self._find()
+            if self.bracket.is_confirmed and (passing := self.bracket.passing) and not passing.passed:
+                self._find_without(passing)
         except SearchStuck as error:
             self.still_failing = str(error)
         except HarnessError as error:
             self._check_started(error.trial)
             raise
 
+    @contextmanager
+    def one_load(self) -> Iterator[None]:
+        """Let the steps in this block share a load, unless each needs its own fault."""
+        self._shares_load = not self.goal.faults
+        try:
+            with self._ending_on_error():
+                yield
+                self._end_load()
+        finally:
+            self._shares_load = False
+
+    @contextmanager
+    def _ending_on_error(self) -> Iterator[None]:
+        """After the budget or a first Ctrl-C, the steps so far still get their verdict."""
+        try:
+            yield
+        except BaseException as error:
+            stepper, self._stepper = self._stepper, None
+            if stepper and stepper.steps and isinstance(error, OutOfTime | KeyboardInterrupt | SearchStuck):
+                self._series.say("     ending the load; its verdict follows")
+                stepper.end()
+            elif stepper:
+                stepper.abandon(error)
+            raise
+
+    def _find(self) -> None:
+        goal = self.goal
+        if goal.by_rate:
+            start = min(FIRST_RATE_PER_S, goal.max_rate_per_s)
+        else:  # nobody knows yet how many requests a user sends
+            start = min(goal.max_users, 1 if goal.max_rate_per_s < MAX_RATE_PER_S else FIRST_USERS)
+        self.bracket.search(start)
+        self.test_overload()
+
+    def _find_without(self, revoked: CapacityStep) -> None:
+        """The end of the shared load has shown a problem, but not which step had it. Separate runs can tell."""
+        self._series.say(f"     {revoked.label} does not count: {revoked.reason}")
+        self.bracket.is_confirmed = False
+        if (step := self._measure(revoked.level, True)).passed:
+            self.bracket.passing, self.bracket.is_confirmed = step, True
+        else:
+            self.bracket, self.recovery = Bracket(self._measure, whole=self.bracket.whole), None
+            self._find()
+
     def _check_started(self, trial: SeriesTrial) -> None:
-        """Errors: TargetError if the first step sent no load, which leaves nothing to summarize."""
-        if trial.exit_code == EXIT_HARNESS and not self.steps and not (trial.result and trial.result.total.count):
+        """Errors: TargetError if the first run sent no load, which leaves nothing to summarize."""
+        if (
+            trial.exit_code == EXIT_HARNESS
+            and trial.number == 1
+            and (trial.result is None or not trial.result.total.count)
+        ):
             raise TargetError(trial.reason)
 
     def _measure(self, level: float, confirming: bool) -> CapacityStep:
-        purpose = "confirm" if confirming else "search"
-        step = self._step(level, purpose)
-        while self._users.raise_after(step):
-            fewer, step = step, self._step(level, purpose)
-            self._users.compare(fewer, step)
+        purpose = CONFIRM if confirming else SEARCH
+        with self._ending_on_error():
+            self._drain()
+            step = self._step(level, purpose)
+            while self._users.raise_after(step):
+                fewer, step = step, self._step(level, purpose)
+                self._users.compare(fewer, step)
         self._users.blame(step)
         return step
 
     def _step(self, level: float, purpose: str) -> CapacityStep:
-        """Run a step, and repeat it for longer until it has enough requests. The budget ends that."""
-        hold_s = self._hold_s(level)
-        if purpose == DRAIN:
-            return self._run(level, purpose, hold_s / 2)[0]
-        self._drain()
-        if purpose == "confirm":
-            hold_s = max(CONFIRMING_HOLDS * hold_s, self._confirming_s(level))
+        """Measure a step, and again if a stall or the earlier steps of its load may have decided it."""
         while True:
-            step, hold_s = self._run(level, purpose, hold_s)
-            if not hold_s:
+            users = self._users.count_for(level)
+            stepper = self._load_for(purpose, level, users)
+            is_ascending = self.bracket.failing is None and purpose == SEARCH
+            step = stepper.measure(level, users, purpose, self._cycle_s(), is_ascending=is_ascending)
+            is_dead = len(self.steps) == 1 and step.fail_ratio == 1
+            self._finish(step, ends_load=is_dead or step.lacks_rows)
+            if is_dead and step.failure:
+                raise TargetError(f"no request succeeded at {level_text(self.goal, level)}: {step.failure}")
+            if stepper.steps[1:] and (step.lacks_rows or (step.is_cut and step.doubt)):
+                self._shares_load = False  # each run has all rows of the feeds
+                step.doubt = step.doubt or "the earlier steps may have used up its rows"
+            elif not step.has_stalled or any(earlier.has_stalled for earlier in self.steps[-2:-1]):
                 return step
 
-    def _confirming_s(self, level: float) -> float:
-        """Estimate from the last passing step how long this level takes to have enough requests."""
-        for step in reversed(self.steps):
-            if step.passed and step.size and step.size.present:
-                return _HOLD_MARGIN * step.measured_s / step.size.share * step.level / level
-        return 0.0
+    def _load_for(self, purpose: str, level: float, users: int) -> LoadStepper:
+        """Return the running load, or start one. Faults are injected under a light load, which leaves no backlog."""
+        goal = self.goal
+        if self._stepper and goal.by_rate and self._stepper.load.highest < KERNEL_TIMES_BELOW_PER_S <= level:
+            self._end_load()  # a process chooses at its start where it takes the times of replies from
+        if self._stepper is None:
+            light = min(level, FIRST_RATE_PER_S if goal.by_rate else FIRST_USERS) if goal.faults else level
+            first = LevelStage(light, (self._failover_s or FIRST_FAILOVER_S) if goal.faults else 0)
+            label = "steps" if self._shares_load else f"{purpose} {level_text(goal, level)}"
+            stepper = LoadStepper(self._series, goal, self.steps, label, first)
+            stepper.start(users, level)
+            self._stepper = stepper
+        return self._stepper
 
-    def _run(self, level: float, purpose: str, hold_s: float) -> tuple[CapacityStep, float]:
-        """Return the step, and the hold with which to repeat it, or 0."""
-        goal, cycle_s = self.goal, self._cycle_s()
-        warm_up_s = goal.warm_up_s + (0 if goal.by_rate else min(cycle_s, MAX_STRETCH_S))
-        stages = [*self._lead_in(level), LevelStage(level, math.ceil(warm_up_s + hold_s + 0.4))]
-        users = self._users.count_for(level)
-        trial = run_stages(
-            self._series, goal, f"{purpose} {level_text(goal, level)}", stages, users, warm_up_s=warm_up_s
-        )
-        self._check_started(trial)
-        skipped_s = sum(stage.duration_s for stage in stages[:-1]) + warm_up_s
-        step = read_step(CapacityStep(level, users, purpose, trial), goal, skipped_s, self.steps)
-        if not self.steps and step.fail_ratio == 1 and step.failure:
-            raise TargetError(f"no request succeeded at {level_text(goal, level)}: {step.failure}")
+    def _end_load(self) -> None:
+        stepper, self._stepper = self._stepper, None
+        if stepper:
+            stepper.end()
+            self._check_started(stepper.load.trial)
+
+    def _finish(self, step: CapacityStep, *, ends_load: bool = False) -> None:
+        if ends_load or step.is_cut or not self._shares_load:
+            self._end_load()
         self._learn_from(step)
-        if (longer_s := longer_hold_s(step, hold_s)) and step.size:
-            step.doubt = f"{step.size.present} samples are too few to decide; it needs a longer step"
-        elif step.has_stalled and not any(earlier.has_stalled for earlier in self.steps[-1:]):
-            longer_s = hold_s
-        self.steps.append(step)
-        reason = f": {step.reason}" if step.reason else ""
+        goal, reason = self.goal, f": {step.reason}" if step.reason else ""
         delivered = (
             level_text(goal, step.throughput_per_s) if goal.by_rate else f"{per_second(step.throughput_per_s)}/s"
         )
-        self._series.say(f"     {step.outcome}, {delivered} {goal.outcome}{reason}")
-        return step, longer_s
+        self._series.say(f"     {step.label} {step.outcome}, {delivered} {goal.outcome}{reason}")
 
     def _learn_from(self, step: CapacityStep) -> None:
         """Set how far the next step may go, and how long it waits for a failover."""
         goal, trial = self.goal, step.trial
         step.ceiling = self._ceiling(step)
-        if not goal.by_rate and step.throughput_per_s:  # users that think for long would take many steps to matter
-            step.growth = max(GROWTH, min(GROWTH**3, GROWTH * FIRST_RATE_PER_S / step.throughput_per_s))
+        if not goal.by_rate and step.throughput_per_s:
+            step.growth = self._growth_of_users(step)
         if goal.faults and self._failover_s is None and step.passed and trial.result is not None:
             times = [outage.recovery_s or outage.new_leader_s or 0 for outage in trial.result.outages]
             self._failover_s = math.ceil(1.5 * max(times, default=0)) + 1
 
+    def _growth_of_users(self, step: CapacityStep) -> float:
+        """Users that think for long would take many steps to matter. Each that joins an overload takes long to."""
+        limit = self.goal.latency_limit
+        if limit and step.latency_s and step.service_s > _SLOWER * (step.service_s - step.queued_s) + _NOTICEABLE_S:
+            # By Little's law, a saturated system takes so many further users before their waits reach the limit.
+            further = step.throughput_per_s * max(0.0, limit.value - step.latency_s)
+            return min(GROWTH, OVERSHOOT * (1 + further / step.level))
+        return max(GROWTH, min(GROWTH**3, FIRST_RATE_PER_S / step.throughput_per_s))
+
     def _drain(self) -> None:
-        """After an overload, wait until the lightest load passes again."""
-        lightest = min((step.level for step in self.steps if step.passed), default=None)
-        if self._is_ours or lightest is None or self.steps[-1].passed:
+        """After an overload, wait until a light load passes again. A plan's services can be restarted instead."""
+        passed = [step for step in self.steps if step.passed and step.purpose != DRAIN]
+        if not passed or self.steps[-1].passed or (self._is_ours and not self._stepper):
             return
         *earlier, last = self.steps
-        if last.level < max(step.level for step in earlier) and last.service_s < DRAINED_S and not last.fail_ratio:
+        best, lightest = max(passed, key=lambda step: step.level), min(passed, key=lambda step: step.level)
+        expected_per_s = last.level if self.goal.by_rate else best.throughput_per_s
+        has_backlog = self.goal.by_rate and last.service_s >= DRAINED_S
+        is_mild = not (has_backlog or last.fail_ratio) and CLEAR_OVERLOAD * last.throughput_per_s > expected_per_s
+        if is_mild and last.level < max(step.level for step in earlier):
             return
-        for _ in range(DRAIN_ATTEMPTS):
-            if (step := self._step(lightest, DRAIN)).passed:
-                return
-        raise SearchStuck(f"at {level_text(self.goal, lightest)}, which passed before, {step.reason}")
+        step = self._drain_at(rounded(self.goal, NORMAL * (last.estimate or min(best.level, last.level))))
+        is_slower = any(_is_slower(step, one, by_rate=self.goal.by_rate) for one in passed)
+        if self._is_ours and (is_slower or not step.passed):
+            self._series.say("     it has not recovered, so its services are started anew")
+            self._end_load()
+        elif not step.passed:
+            if not (step := self._drain_at(lightest.level, DRAIN_WITHIN_S)).passed:
+                raise SearchStuck(f"at {level_text(self.goal, lightest.level)}, which passed before, {step.reason}")
+        elif step.trial is last.trial and last.outcome == "failed":
+            overload = LevelStage(last.level, round(step.begin_s - last.begin_s))
+            after = LevelStage(step.level, step.seconds[1] - math.ceil(step.begin_s))
+            after_s = round(step.seconds[0] - step.begin_s, 1)
+            self._recoveries.append(OverloadRecovery(step.trial, overload, after, True, after_s))
 
-    def _overload(self) -> None:
-        passing, failing = self.bracket.passing, self.bracket.failing
+    def _drain_at(self, level: float, within_s: float = 0.0) -> CapacityStep:
+        users = self._users.count_for(level)
+        stepper = self._load_for(DRAIN, level, users)
+        per_s = level if self.goal.by_rate else level / self._cycle_s()
+        step = stepper.drain(level, users, per_s / NORMAL, max(WATCHED_HOLDS * self.goal.hold_s, within_s))
+        self._finish(step)
+        return step
+
+    def test_overload(self) -> None:
+        """See whether the system recovers from an overload, unless the steps have shown that."""
+        goal, passing, failing = self.goal, self.bracket.passing, self.bracket.failing
         if passing is None or failing is None or failing.doubt:
             return
-        self._drain()
-        highest = max(failing.level, passing.ceiling)
-        stages = stages_for(self.goal, passing.level, failing.level, highest, math.ceil(self._hold_s(passing.level)))
-        stages = [*self._lead_in(stages[0].level), *stages]
-        label = f"overload {level_text(self.goal, stages[-2].level)}"
-        trial = run_stages(self._series, self.goal, label, stages, self._users.count_for(stages[-2].level))
-        self.recovery = read_recovery(trial, self.goal, stages, passing.throughput_per_s)
-        self._series.say(f"     {'recovered' if self.recovery.recovers else self.recovery.reason}")
-
-    def _lead_in(self, level: float) -> list[LevelStage]:
-        """Faults are injected under a light load, so that their outage leaves no backlog."""
-        light = min(level, FIRST_RATE_PER_S if self.goal.by_rate else FIRST_USERS)
-        return (
-            [LevelStage(light, math.ceil(FAULT_AT_S) + (self._failover_s or FIRST_FAILOVER_S))]
-            if self.goal.faults
-            else []
-        )
+        for known in self._recoveries:
+            # The confirmation came later in the same load, so the recovery has lasted.
+            is_clear = known.overload.level >= CLEAR_OVERLOAD * passing.level and known.trial is passing.trial
+            if is_clear and known.after.level >= NORMAL * passing.level / CLEAR_OVERLOAD:
+                self.recovery = known
+                return
+        level = rounded(goal, min(max(failing.level, passing.ceiling), max(OVERLOAD * passing.level, failing.level)))
+        hold_s = math.ceil(max(goal.hold_s, min(2 * self._cycle_s(), MAX_STRETCH_S)))
+        stages = LevelStage(level, hold_s), LevelStage(rounded(goal, NORMAL * passing.level), WATCHED_HOLDS * hold_s)
+        users = self._users.count_for(level)
+        with self._ending_on_error():
+            self._drain()
+            stepper = self._load_for("overload", level, users)
+            self._series.say(f"     overload {level_text(goal, level)}")
+            recovery = stepper.overload(*stages, users, passing.throughput_per_s)
+            self._end_load()
+        self.recovery = recovery = with_verdict(recovery)
+        self._series.say(f"     {'recovered' if recovery.recovers else recovery.reason}")
 
     def _cycle_s(self) -> float:
         """The time between two requests of a user in a closed load, without overload."""
@@ -196,11 +282,6 @@ class CapacityFinder:
         if self.goal.by_rate or not self.steps:
             return 0.0
         return min(measured, default=MAX_STRETCH_S / 2)
-
-    def _hold_s(self, level: float) -> float:
-        cycle_s = self._cycle_s()
-        needed_s = _HOLD_MARGIN * MIN_REQUESTS / level * (1 if self.goal.by_rate else cycle_s)
-        return max(self.goal.hold_s, min(MAX_STRETCH_S, max(needed_s, 2 * cycle_s)))
 
     def _ceiling(self, step: CapacityStep) -> float:
         goal = self.goal
@@ -212,14 +293,14 @@ class CapacityFinder:
         return min(goal.max_users, by_rate if by_rate > step.level * RESOLUTION else step.level)
 
     def _remaining_s(self) -> float:
-        bracket, hold_s = self.bracket, self.goal.hold_s
+        bracket, step_s = self.bracket, self.goal.warm_up_s + self.goal.hold_s + 1
         if bracket.is_confirmed:
             steps = 0.0
         elif bracket.passing is None or bracket.failing is None:
-            steps = max(1, 4 - len(self.steps)) + 3
+            steps = max(1, 4 - len(self.steps)) + 3 + CONFIRMING_HOLDS
         else:
             width = math.log(bracket.failing.level / bracket.passing.level) / math.log(RESOLUTION)
-            steps = min(3, math.ceil(math.log2(max(1.0, width))))
-        cost_s = self._series.cost_s
-        confirming_s = 0 if bracket.is_confirmed else cost_s(CONFIRMING_HOLDS * hold_s + 2)
-        return steps * cost_s(hold_s + 2) + confirming_s + cost_s((WATCHED_HOLDS + 1) * hold_s + 3)
+            steps = min(3, math.ceil(math.log2(max(1.0, width)))) + CONFIRMING_HOLDS
+        if self._shares_load:
+            return self._series.cost_s(steps * step_s)
+        return (steps + WATCHED_HOLDS) * self._series.cost_s(step_s)

@@ -1,7 +1,8 @@
-"""Runs a plan at given loads, in requests or tasks per second or in users, and chooses how many users a rate needs."""
+"""The plans of a search: at given loads, in requests or tasks per second or in users."""
 
 import itertools
 import json
+import math
 from collections.abc import Sequence
 from importlib import resources
 from typing import Any, Final, NamedTuple
@@ -13,9 +14,7 @@ from swarmproof.records.measurements.offered import TASKS
 from swarmproof.report.numbers import count, some
 from swarmproof.supervisor.plan.schema import Plan
 from swarmproof.supervisor.search.capacity.goal import Goal
-from swarmproof.supervisor.search.series import RunSeries
-from swarmproof.supervisor.search.trial import SeriesTrial
-from swarmproof.supervisor.search.variants import BasePlan
+from swarmproof.supervisor.search.variants import BasePlan, Values
 
 #: The kernel's timestamps can halve a process's highest rate. Its own can only overstate a response time.
 KERNEL_TIMES_BELOW_PER_S: Final = 8000
@@ -24,16 +23,28 @@ _SHAPE: Final = str(resources.files("swarmproof") / "locustfiles" / "_user_steps
 
 class LevelStage(NamedTuple):
     level: float
-    duration_s: int
+    duration_s: float
 
 
-def run_stages(
-    series: RunSeries, goal: Goal, label: str, stages: Sequence[LevelStage], users: int, *, warm_up_s: float = 0
-) -> SeriesTrial:
-    """`users` carry an open load; in a closed one the levels are the users. Errors: OutOfTime, PlanError."""
-    base = series.base
-    load = _load_table(base, goal, stages, users, warm_up_s)
-    values = base.variant(f"{base.name}: {label}", goal.faults, sum(one.duration_s for one in stages), **load)
+def plan_for(
+    base: BasePlan,
+    goal: Goal,
+    label: str,
+    stages: Sequence[LevelStage],
+    users: int,
+    *,
+    highest: float = 0.0,
+    joining: tuple[float, float] | None = None,
+) -> Values:
+    """`users` carry an open load; in a closed one the levels are the users.
+
+    `highest` is a level that will follow the stages. `joining` has the users to start per second, and the warm-up.
+    """
+    load = _load_table(base, goal, stages, users, max(highest, *(one.level for one in stages)))
+    if joining and not goal.faults:  # a fault needs the seconds before it as its baseline
+        load |= {"spawn_rate": None if goal.shares else joining[0], "warm_up": f"{joining[1]:g}s"}
+    length_s = math.ceil(sum(one.duration_s for one in stages))
+    values = base.variant(f"{base.name}: {label}", goal.faults, length_s, **load)
     values.pop("thresholds", None)  # they apply to the measured seconds, which only the search knows
     if timed := goal.task_time_limits:  # a run times all runs of a task only for such a threshold
         values["thresholds"] = as_written(
@@ -43,16 +54,12 @@ def run_stages(
     values["tolerate"] = list(dict.fromkeys([*values.get("tolerate", ()), OVERLOAD, "failures"]))
     if goal.faults:  # the light load before a fault is not meant to put writes at risk
         values["evidence"] = values.get("evidence", {}) | {"writes_before_kill": 0}
-    return series.run(label, values)
+    return values
 
 
-def _load_table(
-    base: BasePlan, goal: Goal, stages: Sequence[LevelStage], users: int, warm_up_s: float
-) -> dict[str, Any]:
+def _load_table(base: BasePlan, goal: Goal, stages: Sequence[LevelStage], users: int, highest: float) -> dict[str, Any]:
     """Return what a step changes in the plan's `[load]`. None removes a key."""
     load: dict[str, Any] = {"users": users, "spawn_rate": None, "warm_up": None, "stage": None, "rate": None}
-    if warm_up_s and not goal.faults:  # a fault needs the seconds before it as its baseline
-        load["warm_up"] = f"{warm_up_s:.3f}s"
     options = base.values["load"].get("options", {})
     options = {name: value for name, value in options.items() if key_of(name) != "rate_counts"}
     load |= {"rate_counts": TASKS if goal.unit == TASKS else None, "options": options or None}
@@ -60,7 +67,7 @@ def _load_table(
         load |= _class_loads(base.plan, goal, stages, users) if goal.shares else {"rate": _rate_text(stages)}
         load |= {"arrivals": goal.arrivals} if goal.arrivals else {}
         if (
-            max(one.level for one in stages) >= KERNEL_TIMES_BELOW_PER_S
+            highest >= KERNEL_TIMES_BELOW_PER_S
             and goal.unit != TASKS  # stock users do not have the option
             and plan_option(base.plan, "receive_times") is None
         ):
@@ -69,7 +76,7 @@ def _load_table(
         load |= {"arrivals": None, "max_lateness": None}
     if not goal.by_rate and len(stages) > 1:
         ends_s = itertools.accumulate(one.duration_s for one in stages)
-        steps = [[int(one.level), end_s - 0.1] for one, end_s in zip(stages, ends_s, strict=True)]
+        steps = [[int(one.level), round(end_s - 0.1, 1)] for one, end_s in zip(stages, ends_s, strict=True)]
         load["env"] = base.values["load"].get("env", {}) | {"SWARMPROOF_USER_STEPS": json.dumps(steps)}
         load["locustfile"] = f"{base.values['load']['locustfile']},{_SHAPE}"
     return load
@@ -77,7 +84,7 @@ def _load_table(
 
 def _rate_text(stages: Sequence[LevelStage], share: float = 1.0) -> str:
     rates = [f"{stage.level * share:.9f}".rstrip("0").rstrip(".") for stage in stages]
-    timed = (f"{rate} for {stage.duration_s}s" for rate, stage in zip(rates, stages[:-1], strict=False))
+    timed = (f"{rate} for {stage.duration_s:g}s" for rate, stage in zip(rates, stages[:-1], strict=False))
     return " then ".join([*timed, rates[-1]])
 
 

@@ -1,17 +1,19 @@
-"""Whether a system recovers from overload: one run that exceeds the capacity, then returns well below it."""
+"""Whether a system recovers from overload: the load exceeds the capacity, then returns well below it."""
 
 import math
-from dataclasses import dataclass
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 from typing import Final
 
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.supervisor.search.capacity.goal import Goal
 from swarmproof.supervisor.search.capacity.loads import LevelStage
-from swarmproof.supervisor.search.capacity.step import CapacityStep, contents_of, read_step
 from swarmproof.supervisor.search.capacity.window import MeasuredWindow
 from swarmproof.supervisor.search.trial import SeriesTrial
 
 OVERLOAD: Final = 1.5
+#: A step that was so far above the capacity makes a further overload unnecessary.
+CLEAR_OVERLOAD: Final = 1.25
 #: Retry storms persist at this share of the capacity, while a plain queue drains in 1.7 times the overload's length.
 NORMAL: Final = 0.7
 WATCHED_HOLDS: Final = 4
@@ -34,47 +36,53 @@ class OverloadRecovery:
     reason: str = ""
 
 
-def stages_for(goal: Goal, passing: float, failing: float, highest: float, hold_s: int) -> list[LevelStage]:
-    """Normal load, overload, normal load."""
-    normal, overload = NORMAL * passing, min(highest, max(OVERLOAD * passing, failing))
-    levels = [float(f"{level:.4g}") if goal.by_rate else max(1, round(level)) for level in (normal, overload)]
-    before_s = math.ceil(goal.warm_up_s) + 2
-    return [
-        LevelStage(levels[0], before_s),
-        LevelStage(levels[1], hold_s),
-        LevelStage(levels[0], WATCHED_HOLDS * hold_s),
-    ]
+def rounded(goal: Goal, level: float) -> float:
+    return float(f"{level:.4g}") if goal.by_rate else max(1, round(level))
 
 
-def read_recovery(trial: SeriesTrial, goal: Goal, stages: list[LevelStage], capacity_per_s: float) -> OverloadRecovery:
-    overload, after = stages[-2:]
+def period_s(capacity_per_s: float) -> int:
+    """Return the length of a period that has enough requests under the normal load."""
+    return math.ceil(_REQUESTS_IN_A_PERIOD / (NORMAL * capacity_per_s))
+
+
+def with_verdict(recovery: OverloadRecovery) -> OverloadRecovery:
+    """Add what only the end of its run shows."""
+    trial = recovery.trial
     if trial.result is None:
-        return OverloadRecovery(trial, overload, after, None, reason=trial.error)
-    contents = contents_of(trial)
-    if (deaths := contents.info.unexpected_deaths) and "services" not in trial.checks_with("valid"):
-        return OverloadRecovery(trial, overload, after, False, reason=deaths[0].partition("\n")[0].removesuffix(":"))
-    ended_s = sum(one.duration_s for one in stages[:-1])
-    recovers, after_s, reason = judge(contents.latency, goal, stages, ended_s, capacity_per_s)
-    if recovers is False and (late := read_step(CapacityStep(after.level, 0, "", trial), goal, ended_s, ()).generator):
-        return OverloadRecovery(trial, overload, after, None, reason=f"the load generator {late}")
-    return OverloadRecovery(trial, overload, after, recovers, after_s, reason)
+        return replace(recovery, recovers=None, after_s=None, reason=trial.error)
+    if (deaths := trial.read_info().unexpected_deaths) and "services" not in trial.checks_with("valid"):
+        return replace(recovery, recovers=False, after_s=None, reason=deaths[0].partition("\n")[0].removesuffix(":"))
+    return recovery
+
+
+def calm_since(store: LatencyStore, goal: Goal, level: float, seconds: range, length: int) -> int | None:
+    """Return the beginning of the last periods in these seconds if they all meet the limits, and otherwise None."""
+    first = seconds.stop - _PERIODS_IN_A_ROW * length
+    if first < seconds.start:
+        return None
+    periods = [(start, start + length) for start in range(first, seconds.stop, length)]
+    return None if any(_first_breach(store, goal, level, *one) for one in (*periods, (first, seconds.stop))) else first
+
+
+def _first_breach(
+    store: LatencyStore, goal: Goal, level: float, start: int, end: int, *, needs_samples: bool = False
+) -> str:
+    window = MeasuredWindow(store, start, end, end)
+    breaches = window.breaches(goal, level if goal.by_rate else None, needs_samples=needs_samples)
+    return next((breach.text for breach in breaches), "")
 
 
 def judge(
-    store: LatencyStore, goal: Goal, stages: list[LevelStage], elapsed_s: float, capacity_per_s: float
+    store: LatencyStore, goal: Goal, stages: Sequence[LevelStage], watched: tuple[float, int], capacity_per_s: float
 ) -> tuple[bool | None, float | None, str]:
-    """Return whether it recovered, after how long, and why not. The overload ended `elapsed_s` into the load."""
-    overload, after = stages[-2:]
-    span = store.span()
-    ended_s, last = span.begin_s + elapsed_s, span.whole_seconds()[1]
+    """Return whether it recovered, after how long, and why not. `watched` begins at the end of the overload."""
+    (overload, after), (ended_s, last) = stages, watched
 
     def first_breach(start: int, end: int, level: float, *, is_rest: bool = False) -> str:
-        """A period may lack a rare request. The rest of the run may not, and includes those that its end cut off."""
-        window = MeasuredWindow(store, start, end, math.ceil(span.end_s) + 1 if is_rest else end)
-        breaches = window.breaches(goal, level if goal.by_rate else None, needs_samples=is_rest)
-        return next((breach.text for breach in breaches), "")
+        """A period may lack a rare request. The rest of the watch may not."""
+        return _first_breach(store, goal, level, start, end, needs_samples=is_rest)
 
-    length = math.ceil(_REQUESTS_IN_A_PERIOD / (NORMAL * capacity_per_s))
+    length = period_s(capacity_per_s)
     starts = range(math.ceil(ended_s), last - length + 1, length)
     found = [first_breach(start, start + length, after.level) for start in starts]
     if len(found) < _PERIODS_IN_A_ROW:

@@ -11,11 +11,12 @@ from swarmproof.report.hops.advice import advice_for
 from swarmproof.report.numbers import count, duration
 from swarmproof.report.published.lines import public
 from swarmproof.report.topics.waiting import waiting_text
+from swarmproof.supervisor.search.capacity.bracket import RESOLUTION
 from swarmproof.supervisor.search.capacity.chart import latency_chart
-from swarmproof.supervisor.search.capacity.finder import DRAIN, CapacityFinder
+from swarmproof.supervisor.search.capacity.finder import CapacityFinder
 from swarmproof.supervisor.search.capacity.goal import CapacityOptions, read_goal
 from swarmproof.supervisor.search.capacity.loads import level_text, per_second
-from swarmproof.supervisor.search.capacity.step import CapacityStep
+from swarmproof.supervisor.search.capacity.step import DRAIN, CapacityStep
 from swarmproof.supervisor.search.capacity.window import BACKLOG, SHORTFALL, Breach, name_of
 from swarmproof.supervisor.search.series import RunSeries, SeriesSettings
 from swarmproof.supervisor.search.summary import NOT_CHECKED, PublishedTexts, SeriesSummary, TrialRow
@@ -38,10 +39,12 @@ class CapacityResult:
     def __init__(self, finder: CapacityFinder, series: RunSeries) -> None:
         self._finder, self._series, self._goal = finder, series, finder.goal
         self._passing, self._failing = finder.bracket.passing, finder.bracket.failing
-        if self._passing is None and self._failing is not None:  # a confirmation has failed, and no other has passed
-            below = (step for step in finder.steps if step.passed and step.level < self._failing.level)
+        has_passed = self._passing is not None and self._passing.passed  # the end of its run can take that away
+        if not has_passed:
+            highest = self._failing.level if self._failing else math.inf
+            below = (step for step in finder.steps if step.passed and step.level < highest)
             self._passing = max(below, key=lambda step: step.level, default=None)
-        self._is_confirmed = finder.bracket.is_confirmed
+        self._is_confirmed = finder.bracket.is_confirmed and has_passed
         #: No step above it has shown a limit of the system.
         self._at_least = self._failing is None or bool(self._failing.doubt)
 
@@ -56,6 +59,7 @@ class CapacityResult:
             *self._limit_facts(breach, breach[1].text if breach else ""),
             *(("class", f"{name}: {level_text(goal, rate)}") for name, rate in self._class_rates().items()),
             *self._about_the_bound(),
+            *self._noise_facts(),
             *self._cpu_facts(),
             ("overload", self._overload_text()),
             *(("fault", spec.what) for spec in goal.faults),
@@ -73,7 +77,7 @@ class CapacityResult:
             lists=[
                 (
                     "Steps that did not pass",
-                    [f"{one.trial.number:03} {one.trial.label}: {one.reason}" for one in steps if one.reason],
+                    [f"{one.trial.number:03} {one.label}: {one.reason}" for one in steps if one.reason],
                 )
             ],
             data=self._data(bounds, breach),
@@ -91,12 +95,13 @@ class CapacityResult:
             *self._limit_facts(breach, breach[1].limit if breach else ""),
             *(("class", f"{name}: {level_text(goal, rate)}") for name, rate in self._class_rates().items()),
             *self._about_the_bound(is_published=True),
+            *self._noise_facts(),
             *self._cpu_facts(),
             ("overload", {True: "recovers", False: "does not recover", None: "not established"}[self._recovers()]),
             *(("fault", spec.what) for spec in goal.faults),
             *(("note", public(note)) for note in self._notes()),
         ]
-        unmet = [f"{one.trial.number:03} {one.trial.label}: {one.published_reason}" for one in steps if not one.passed]
+        unmet = [f"{one.trial.number:03} {one.label}: {one.published_reason}" for one in steps if not one.passed]
         return PublishedTexts(self._lead(bounds, is_published=True), facts, [("Steps that did not pass", unmet)])
 
     def _class_rates(self) -> dict[str, float]:
@@ -115,8 +120,31 @@ class CapacityResult:
         is_hopeless = self._series.ending == "finished" and self._passing is None and not self._at_least
         return EXIT_THRESHOLD if is_hopeless else EXIT_UNKNOWN
 
+    def _noisy_steps(self) -> list[CapacityStep]:
+        """Return the passes at the loads that also failed, the lowest first."""
+        steps = [step for step in self._finder.steps if step.purpose != DRAIN]
+        failed = {step.level for step in steps if step.outcome == "failed"}
+        return sorted((step for step in steps if step.passed and step.level in failed), key=lambda step: step.level)
+
+    def _noisy_levels(self) -> list[float]:
+        return list(dict.fromkeys(step.level for step in self._noisy_steps()))
+
+    def _noise_facts(self) -> Iterator[tuple[str, str]]:
+        if levels := [level_text(self._goal, level) for level in self._noisy_levels()]:
+            yield "noisy", f"the steps at {' and '.join(levels)} both passed and failed, which widens the range"
+
     def _bounds(self) -> tuple[float, float, float] | None:
-        """The lower bound, the capacity, and the upper bound, which equals the capacity if there is none."""
+        """The lower bound, the capacity, and the upper bound, which equals the capacity if there is none.
+
+        The capacity may lie on either side of a noisy load, so the range reaches beyond each of those.
+        """
+        if (bounds := self._measured_bounds()) is None or not (noisy := self._noisy_steps()):
+            return bounds
+        lower, value, upper = bounds
+        rates = [step.throughput_per_s for step in noisy]
+        return min(lower, *rates) / RESOLUTION, value, upper if self._at_least else max(upper, *rates) * RESOLUTION
+
+    def _measured_bounds(self) -> tuple[float, float, float] | None:
         passing, failing = self._passing, self._failing
         if passing is None:
             return None
@@ -176,10 +204,10 @@ class CapacityResult:
         goal = self._goal
         limits = " and ".join(self._limit_names())
         if self._passing is None or bounds is None:
-            if self._failing is None:
+            if (step := self._failing or next(iter(self._finder.steps), None)) is None:
                 return "no step finished"
-            lowest = level_text(goal, self._failing.level)
-            reason = self._failing.published_reason if is_published else self._failing.reason
+            lowest = level_text(goal, step.level)
+            reason = step.published_reason if is_published else step.reason
             return f"no load was confirmed to meet {limits}; at {lowest}: {reason}"
         users = "" if goal.by_rate else f" from {level_text(goal, self._passing.level)}"
         lower, upper = per_second(bounds[0]), per_second(bounds[2])
@@ -246,16 +274,15 @@ class CapacityResult:
             return "not tested" + (
                 ": the system's limit was not reached" if self._at_least and self._is_confirmed else ""
             )
-        overload = f"{recovery.overload.duration_s} s at {level_text(goal, recovery.overload.level)}"
+        overload = f"{recovery.overload.duration_s:g} s at {level_text(goal, recovery.overload.level)}"
         normal, run = level_text(goal, recovery.after.level), f"(run {recovery.trial.number:03})"
         if recovery.recovers is None:
             return f"unknown after {overload}: {recovery.reason} {run}"
         if recovery.recovers:
             seconds = max(1, math.ceil(recovery.after_s or 0))
             return f"recovers: after {overload}, it met the limits at {normal} within {seconds} s {run}"
-        return (
-            f"does not recover: after {overload} and {recovery.after.duration_s} s at {normal}, {recovery.reason} {run}"
-        )
+        watched = f"{recovery.after.duration_s:g} s at {normal}"
+        return f"does not recover: after {overload} and {watched}, {recovery.reason} {run}"
 
     def _notes(self) -> Iterator[str]:
         yield from self._goal.notes
@@ -304,6 +331,7 @@ class CapacityResult:
             "capacity_users": int(passing.level) if passing and not goal.by_rate else None,
             "confirmed": self._is_confirmed,
             "at_least": bounds is not None and self._at_least,
+            "noisy_levels": self._noisy_levels(),
             "generator_saturated": bool(self._at_least and last and last.generator),
             "searched_by": "rate" if goal.by_rate else "users",
             "thresholds": self._limit_names(),

@@ -41,6 +41,14 @@ def sample_size(window: MeasuredWindow, goal: Goal, breaches: Sequence[Breach]) 
     return None if None in of_breaches else max(filter(None, of_breaches), key=lambda size: size.share)
 
 
+def stays_missed(window: MeasuredWindow, goal: Goal, factor: float) -> bool:
+    """Whether a percentile or a ratio would miss its limit even with `factor` times the samples, the new ones good."""
+    limits = (limit for limit in _of_load(window, goal) if limit.statistic.is_ratio or limit.statistic.ignored_share)
+    missed = [one for limit in limits for one, value in window.figures(limit) if not one.holds(value)]
+    counts = ((one, *_counts(window, one)) for one in missed)
+    return any(bad > _allowed_share(one) * max(factor * present, _needed(one)) for one, present, bad in counts)
+
+
 def _of_load(window: MeasuredWindow, goal: Goal) -> list[Limit]:
     """A longer step adds nothing to the requests of `test_start` and `test_stop`."""
     return [limit for limit in goal.limits if not is_only_of_listeners(window.store, limit.operation)]

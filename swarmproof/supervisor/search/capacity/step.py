@@ -3,16 +3,21 @@
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
+from itertools import groupby
+from pathlib import Path
 from typing import Any, Final
 
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_UNKNOWN
 from swarmproof.core.lookups import reading_once
+from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.checks.delivery.empty_feeds import empty_feeds
 from swarmproof.judge.checks.delivery.lag import MAX_THROTTLED_SHARE, was_bottleneck
 from swarmproof.judge.checks.delivery.late_waking import lost_tasks
 from swarmproof.judge.checks.performance.measuring import why_inapplicable
 from swarmproof.judge.checks.performance.stalled_limits import Delays
 from swarmproof.judge.limit_language.statistics import MIN
+from swarmproof.records.breakdown.stage_period import StagePeriod
+from swarmproof.records.breakdown.steps import Step
 from swarmproof.records.measurements.histogram import supports
 from swarmproof.records.measurements.latency import RESPONSE
 from swarmproof.records.run.resources import ResourceReader
@@ -36,6 +41,8 @@ GENERATOR_CPU_SHARE: Final = 0.88
 QUEUED_LAGS: Final = 3
 #: Beyond this share of all cores, the generator and the services compete.
 MACHINE_CPU_SHARE: Final = 0.85
+#: The purposes of steps.
+SEARCH, CONFIRM, DRAIN = "search", "confirm", "drain"
 #: The breaches that no waiting explains.
 _CORRECTNESS, _CRASH, _EXIT_CODE = "correctness", "a service crashed", "the locustfile's own"
 
@@ -91,6 +98,16 @@ class CapacityStep:
     lacks_rows: bool = False
     #: How many of its measured requests have a response time.
     timed: int = 0
+    #: The time within which the quickest tenth of them ended.
+    quick_s: float = 0.0
+    #: From when the load was at its level, with all users at their tasks, and the measured seconds (monotonic).
+    begin_s: float = 0.0
+    seconds: tuple[int, int] = (0, 0)
+    #: Whether the load ended by itself before the step did.
+    is_cut: bool = False
+    label: str = ""
+    #: A plan with only this step.
+    plan: Path | None = None
 
     @property
     def passed(self) -> bool:
@@ -139,6 +156,7 @@ class CapacityStep:
             "samples": self.size and self.size.present,
             "samples_needed": self.size and self.size.needed,
             "generator_saturated": bool(self.generator),
+            "plan": str(self.plan) if self.plan and self.plan.is_file() else None,
             "waiting": None if self.doubt else waiting_json(self.waiting),
         }
 
@@ -148,36 +166,80 @@ def contents_of(trial: SeriesTrial) -> Contents:
 
 
 @reading_once()
-def read_step(step: CapacityStep, goal: Goal, skipped_s: float, earlier: Sequence[CapacityStep]) -> CapacityStep:
-    """Fill in what the run measured after its first `skipped_s`."""
-    if step.trial.result is None:
-        step.doubt = step.trial.error
-        return step
-    contents = contents_of(step.trial)
-    store = contents.with_warm_up or contents.latency
-    span = store.span()
-    start, end = math.ceil(span.begin_s + skipped_s), span.whole_seconds()[1]
-    window = MeasuredWindow(store, start, max(start, end), math.ceil(span.end_s) + 1)
-    limits = StepLimits(goal, window, contents)
-    _read_figures(step, goal, window, earlier)
+def read_step_so_far(
+    step: CapacityStep, goal: Goal, contents: Contents, earlier: Sequence[CapacityStep]
+) -> CapacityStep:
+    """Fill in what a load that is still running has measured in the step's seconds."""
+    window = MeasuredWindow(contents.latency, *step.seconds, step.seconds[1])
+    limits, counted = _read_window(step, goal, contents, window, earlier)
+    if step.generator and step.breaches:
+        step.doubt = f"the load generator {step.generator}"
+    _read_outcome(step, limits, counted)
+    return step
+
+
+@reading_once()
+def read_step(
+    step: CapacityStep,
+    goal: Goal,
+    contents: Contents | None,
+    earlier: Sequence[CapacityStep],
+    *,
+    is_last: bool,
+    is_alone: bool,
+) -> None:
+    """Read a step again from its finished run. That may take a pass away, but gives none.
+
+    `is_last`: the load ended at this step's level. `is_alone`: it had no other step.
+    """
+    if contents is None:
+        step.doubt = step.trial.error or "its run has no verdict"
+        return
+    store, (start, end) = contents.latency, step.seconds
+    if step.is_cut:
+        start = start or store.span().whole_seconds()[0]
+        end = max(start, store.span().whole_seconds()[1])
+    window = MeasuredWindow(store, start, end, end)
+    breaches, doubt, generator, step.doubt = step.breaches, step.doubt, step.generator, ""
+    limits, counted = _read_window(step, goal, contents, window, earlier)
+    step.breaches = [] if step.is_cut else breaches or step.breaches
+    step.doubt = doubt or ("" if breaches else step.doubt)
+    step.generator = generator or step.generator
     _read_failure(step, goal, contents)
-    _read_services(step, contents, start)
-    counted = list(window.breaches(goal, step.level if goal.by_rate else None))
-    step.breaches = list(counted or limits.unproven())
-    unfit = (f"{limit}: {why.text}" for limit in goal.limits if (why := why_inapplicable(store, limit)))
-    step.doubt = next(unfit, step.doubt) or limits.why_undecided(step.breaches)
-    step.is_hopeless |= not step.breaches and bool(limits.empty)
-    _read_generator(step, contents, window, skipped_s)
-    _read_verdict(step, contents)
-    _read_feeds(step, goal, contents)
-    _read_delays(step, limits, counted)
-    if not step.doubt and (step.breaches == counted or _are_shares(step.breaches, goal)):
-        step.size = sample_size(window, goal, step.breaches)  # a crash or a wrong reply needs no further requests
-    step.estimate = _estimate(step, goal)
+    _read_services(step, contents, window)
+    _read_verdict(step, contents, is_last=is_last, is_alone=is_alone)
+    _read_outcome(step, limits, counted)
     if step.outcome == "failed" and step.breaches[0].limit not in (_CORRECTNESS, _CRASH, _EXIT_CODE):
         usual_p99_s = min((one.p99_s for one in earlier if one.passed and one.p99_s is not None), default=None)
         step.waiting = waiting_in(contents, window, goal, usual_p99_s)
-    return step
+
+
+def _read_window(
+    step: CapacityStep, goal: Goal, contents: Contents, window: MeasuredWindow, earlier: Sequence[CapacityStep]
+) -> tuple[StepLimits, list[Breach]]:
+    """Fill in the figures, breaches and doubts. Return the limits, and the breaches that the figures alone show."""
+    store, seconds = window.store, (window.start, window.end)
+    begin_s = store.span().begin_s
+    period = StagePeriod(0, (), Step(*(at_s - begin_s for at_s in seconds), step.level, step.level), begin_s, seconds)
+    limits = StepLimits(goal, window, contents, period if window.end > window.start else None)
+    _read_figures(step, goal, window, earlier)
+    offered_per_s = step.level if goal.by_rate else None
+    counted = list(window.breaches(goal, offered_per_s, needs_samples=step.purpose != DRAIN))
+    step.breaches = list(counted or limits.unproven())
+    unfit = (f"{limit}: {why.text}" for limit in goal.limits if (why := why_inapplicable(store, limit)))
+    step.doubt = next(unfit, "") or limits.why_undecided(step.breaches)
+    step.is_hopeless |= not step.breaches and bool(limits.empty)
+    _read_generator(step, contents, window)
+    return limits, counted
+
+
+def _read_outcome(step: CapacityStep, limits: StepLimits, counted: Sequence[Breach]) -> None:
+    goal = limits.goal
+    _read_feeds(step, goal, limits.contents, limits.window)
+    _read_delays(step, limits, counted)
+    if not step.doubt and (step.breaches == counted or _are_shares(step.breaches, goal)):
+        step.size = sample_size(limits.window, goal, step.breaches)  # a crash or a wrong reply needs no more requests
+    step.estimate = _estimate(step, goal)
 
 
 def _are_shares(breaches: Sequence[Breach], goal: Goal) -> bool:
@@ -188,13 +250,13 @@ def _are_shares(breaches: Sequence[Breach], goal: Goal) -> bool:
 
 def _read_figures(step: CapacityStep, goal: Goal, window: MeasuredWindow, earlier: Sequence[CapacityStep]) -> None:
     span = window.store.span()
-    step.measured_s = max(1.0, span.end_s - window.start)
+    step.measured_s = max(1, window.end - window.start)
     step.throughput_per_s, step.standard_error_per_s = window.throughput(goal.unit)
     step.requests_per_s, step.task_s = window.throughput()[0], window.task_s()
     step.fail_ratio, step.response_s, step.service_s = window.fail_ratio(), window.mean_s(RESPONSE), window.mean_s()
     if (times := window.times()).total:
         step.timed = times.total
-        step.p50_s, step.p99_s = (time_us / 1e6 for time_us in times.percentiles_us((50, 99)))
+        step.quick_s, step.p50_s, step.p99_s = (time_us / 1e6 for time_us in times.percentiles_us((10, 50, 99)))
     step.latency_s = window.measure(goal.latency_limit) if goal.latency_limit else step.p99_s
     step.queued_s = step.service_s - min((one.service_s for one in (*earlier, step) if one.service_s), default=0.0)
     whole = replace(window, start=math.floor(span.begin_s))
@@ -208,10 +270,16 @@ def _read_failure(step: CapacityStep, goal: Goal, contents: Contents) -> None:
     step.failure = next((f"{one.operation}: {one.text}" for one in failures), "")
 
 
-def _read_services(step: CapacityStep, contents: Contents, start_s: int) -> None:
-    services = ResourceReader(contents.run, start_s * 10**9).read(contents.latency.end_ns)
+def _read_services(step: CapacityStep, contents: Contents, window: MeasuredWindow) -> None:
+    services = ResourceReader(contents.run, window.start * NS_PER_S).read(window.end * NS_PER_S)
     step.cpu_percent = {name: used.mean_cpu_percent for name, used in services.items() if used.points}
     step.partly_measured = [name for name, used in services.items() if used.cpu_is_partial]
+    info = contents.info
+    if info.stored_plan.load.kubernetes:
+        return  # the workers use none of this machine's cores
+    cores = sum(step.cpu_percent.values()) / 100 + _cpu_share(contents, window) * max(1, info.stored_plan.load.workers)
+    cpus = info.host.cpus if isinstance(info.host, Machine) else None
+    step.shares_busy_cores = bool(step.cpu_percent) and cores > MACHINE_CPU_SHARE * (cpus or math.inf)
 
 
 def _read_delays(step: CapacityStep, limits: StepLimits, counted: Sequence[Breach]) -> None:
@@ -219,7 +287,7 @@ def _read_delays(step: CapacityStep, limits: StepLimits, counted: Sequence[Breac
     if not step.breaches or (step.doubt and not step.generator):
         return
     store = limits.window.store
-    has_stalled = bool(store.evidence.stalls.long(limits.window.start, store.span().end_s))
+    has_stalled = bool(store.evidence.stalls.long(limits.window.start, limits.window.until))
     delays, how = (Delays.ALL, "stalled") if has_stalled else (Delays.LATENESS, "was late by that much")
     excused = limits.excused(delays)
     if all(breach in counted and breach.limit in excused for breach in step.breaches):
@@ -227,26 +295,32 @@ def _read_delays(step: CapacityStep, limits: StepLimits, counted: Sequence[Breac
         step.doubt = step.doubt or f"{step.breaches[0].text}, but the load generator {how}"
 
 
-def _read_verdict(step: CapacityStep, contents: Contents) -> None:
-    trial = step.trial
+def _read_verdict(step: CapacityStep, contents: Contents, *, is_last: bool, is_alone: bool) -> None:
+    """A verdict is about the whole run. It lets no step pass unless it is sound, but can blame only the sole one."""
+    trial, load = step.trial, contents.info.load
     deaths = contents.info.unexpected_deaths
-    if trial.exit_code == EXIT_INVALID:
+    has_crashed = deaths and trial.exit_code in (EXIT_UNKNOWN, EXIT_HARNESS)  # or a fault or a tolerance explains them
+    if trial.exit_code == EXIT_INVALID and is_alone:
+        step.doubt = "" if step.is_cut else step.doubt
         step.breaches.insert(0, Breach(_CORRECTNESS, f"INVALID: {trial.short_reason}"))
-    elif deaths and trial.exit_code in (EXIT_UNKNOWN, EXIT_HARNESS):  # otherwise a fault or a tolerance explains them
+    elif deaths and has_crashed and is_last and (is_alone or step.is_cut):
+        step.doubt = ""
         step.breaches.insert(0, Breach(_CRASH, deaths[0].partition("\n")[0].removesuffix(":")))
-    elif step.generator and step.breaches:
-        step.doubt = f"the load generator {step.generator}"
-    elif trial.exit_code == EXIT_HARNESS or (trial.exit_code == EXIT_UNKNOWN and not step.breaches):
-        step.doubt = f"{trial.headline}: {trial.reason}"  # overload, though, explains an unknown verdict
-    elif (dropped := contents.info.load.dropped) and not step.breaches:  # the verdict did not know the goal's limits
-        step.doubt = f"{dropped} arrivals were dropped in an outage; raise max_lateness in [load] above its length"
-    elif (chosen := contents.info.load.chosen_exit_code) and not step.breaches:
+    elif step.breaches:  # overload explains an unknown verdict
+        step.doubt = f"the load generator {step.generator}" if step.generator else step.doubt
+    elif trial.exit_code in (EXIT_INVALID, EXIT_HARNESS, EXIT_UNKNOWN):
+        step.doubt = f"{trial.headline}: {trial.reason}"
+    elif load.dropped and contents.faults:  # the verdict did not know the goal's limits
+        step.doubt = f"{load.dropped} arrivals were dropped in an outage; raise max_lateness in [load] above its length"
+    elif (chosen := load.chosen_exit_code) and is_alone:
         step.breaches.append(Breach(_EXIT_CODE, f"the locustfile set exit code {chosen}"))
+    elif chosen:
+        step.doubt = f"the locustfile set exit code {chosen}"
 
 
-def _read_feeds(step: CapacityStep, goal: Goal, contents: Contents) -> None:
+def _read_feeds(step: CapacityStep, goal: Goal, contents: Contents, window: MeasuredWindow) -> None:
     """A rate that lacks users builds a backlog in the generator, which is no limit of the system."""
-    feeds = empty_feeds(contents.info.load, contents.with_warm_up or contents.latency)
+    feeds = empty_feeds(contents.info.load, window.store, until_s=window.until)
     step.lacks_rows = bool(feeds)
     if not feeds or step.passed:
         return
@@ -258,16 +332,16 @@ def _read_feeds(step: CapacityStep, goal: Goal, contents: Contents) -> None:
         step.doubt = f"{feeds}; {feeds.remedy}, or lower --max-users"
 
 
-def _read_generator(step: CapacityStep, contents: Contents, window: MeasuredWindow, skipped_s: float) -> None:
-    info = contents.info
-    load, lag_s = info.load, info.load.hub_lag_p99_s
-    share = _cpu_share(contents, skipped_s)
+def _read_generator(step: CapacityStep, contents: Contents, window: MeasuredWindow) -> None:
+    load, evidence = contents.info.load, window.store.evidence
+    lines = [line for line in contents.progress if line["at_ns"] <= (window.end + 1) * NS_PER_S]
+    share, lag_s = _cpu_share(contents, window), lines[-1].get("hub_lag_p99_s") if lines else None
     seconds = set(range(window.start, window.end))
     if not was_bottleneck(load):  # one brief stall can touch most seconds of a short step
-        seconds = {second for second in seconds if not window.store.evidence.stalls.long(second, second + 1)}
+        seconds = {second for second in seconds if not evidence.stalls.long(second, second + 1)}
     lagged = len(seconds.intersection(load.lagged_seconds))
-    if refused := load.refused_by_this_machine:
-        step.generator = f"ran out of {' and '.join(refused)}"
+    if evidence.refused and evidence.had_shortage(step.begin_s, window.end):
+        step.generator = f"ran out of {' and '.join(evidence.refused)}"
     elif (throttled := load.generator_throttled_share or 0.0) > MAX_THROTTLED_SHARE:
         step.generator = f"was stopped by its pod's CPU limit for {throttled:.0%} of the time"
     elif share > GENERATOR_CPU_SHARE and (lag_s is None or step.queued_s < QUEUED_LAGS * lag_s):
@@ -276,22 +350,17 @@ def _read_generator(step: CapacityStep, contents: Contents, window: MeasuredWind
         step.generator = lost.text
     elif 2 * lagged > window.end - window.start and (lag_s or 0) > (step.latency_s or 0) / 4:
         step.generator = f"was up to {(load.hub_lag_max_s or 0) * 1000:.0f} ms late"
-    if info.stored_plan.load.kubernetes:
-        return  # the workers use none of this machine's cores
-    cores = sum(step.cpu_percent.values()) / 100 + share * max(1, info.stored_plan.load.workers)
-    cpus = info.host.cpus if isinstance(info.host, Machine) else None
-    step.shares_busy_cores = bool(step.cpu_percent) and cores > MACHINE_CPU_SHARE * (cpus or math.inf)
 
 
-def _cpu_share(contents: Contents, skipped_s: float) -> float:
-    """Progress lines have the mean since the start, which the idle beginning lowers unless it was a warm-up."""
-    mean = contents.info.load.generator_cpu_share or 0.0
-    used = [(line["elapsed_s"], line["elapsed_s"] * line.get("generator_cpu_share", 0)) for line in contents.progress]
-    measured = [one for one in used if one[0] >= skipped_s - 0.6]
-    if len(measured) < 3 or contents.info.load.warm_up_end_ns:
-        return mean
-    (first_s, first_cpu_s), (last_s, last_cpu_s) = measured[0], measured[-1]
-    return float(max(mean, (last_cpu_s - first_cpu_s) / (last_s - first_s)))
+def _cpu_share(contents: Contents, window: MeasuredWindow) -> float:
+    """Progress lines have the mean since the start, and repeat it until a worker reports again."""
+    lines = [line for line in contents.progress if line["at_ns"] <= (window.end + 1) * NS_PER_S]
+    fresh = [next(alike) for _, alike in groupby(lines, lambda line: line.get("generator_cpu_share", 0))]
+    within = [line for line in fresh if line["at_ns"] >= (window.start - 1) * NS_PER_S]
+    if not (used := within if within[1:] else fresh[-2:])[1:]:
+        return float(used[0].get("generator_cpu_share", 0)) if used else 0.0
+    (first_s, first), (last_s, last) = ((one["elapsed_s"], one["generator_cpu_share"]) for one in (used[0], used[-1]))
+    return float((last_s * last - first_s * first) / (last_s - first_s))
 
 
 def _estimate(step: CapacityStep, goal: Goal) -> float | None:

@@ -27,7 +27,9 @@ def waiting_in(
         return None
     load = load_period(contents)
     limit_s, share = _missed_time_limit(window, goal) or (_unusual_time_s(window, usual_p99_s), 1.0)
-    question = WaitingQuestion(load, [(window.start * NS_PER_S, load[1])], limit_s, share=share)
+    question = WaitingQuestion(
+        load, [(window.start * NS_PER_S, min(window.until * NS_PER_S, load[1]))], limit_s, share=share
+    )
     return waiting_or_problem(partial(waiting_with_state, contents, contents.hops, question))
 
 

@@ -233,6 +233,18 @@ class MeasuredWindow:
         rest = self._counts([one for one in others if one not in own])
         return [*parts, (rest, limits.by_class[name], f"the requests of {name}")], self._counts(others)
 
+    def first_sent_s(self) -> float:
+        """The earliest time at which one of the requests that ended in these seconds can have been sent."""
+        seconds = range(self.start, self.end)
+        longest_us = ((at, replace(self, start=at, until=at + 1).times(SERVICE).max_us) for at in seconds)
+        return min((at - time_us / 1e6 for at, time_us in longest_us), default=self.start)
+
+    def is_falling(self) -> bool:
+        """Whether the median of all requests is clearly lower in the last third than in the first."""
+        length = max(1, (self.end - self.start) // 3)
+        first, last = (replace(self, start=at, until=at + length).times() for at in (self.start, self.end - length))
+        return bool(_rise([last, first], self.end - self.start - length))
+
     def growth(self) -> float:
         """By how many seconds per second the median of some request name rises steadily; 0 if none does."""
         length = (self.end - self.start) // 3
@@ -240,7 +252,7 @@ class MeasuredWindow:
             return 0.0
         starts = (self.start, (self.start + self.end - length) // 2, self.end - length)
         thirds = ([self.store.histogram(name, RESPONSE, at, at + length) for at in starts] for name in self.names)
-        return max((_growth(parts, starts[-1] - starts[0]) for parts in thirds), default=0.0)
+        return max((_rise(parts, starts[-1] - starts[0]) for parts in thirds), default=0.0)
 
 
 def _failures(counts: _Counts, limits: Sequence[Limit], what: str) -> Iterator[Breach]:
@@ -254,7 +266,8 @@ def _failures(counts: _Counts, limits: Sequence[Limit], what: str) -> Iterator[B
         yield Breach(name_of(DEFAULT_FAILURES), f"{failed / total:.1%} of {what} failed")
 
 
-def _growth(thirds: list[Histogram], apart_s: int) -> float:
+def _rise(thirds: list[Histogram], apart_s: int) -> float:
+    """Return by how much the median rises per second; 0 unless that is steady, and more than chance."""
     if min(part.total for part in thirds) < _TREND_SAMPLES:
         return 0.0
     quartiles = [[time_us / 1e6 for time_us in part.percentiles_us((25, 50, 75))] for part in thirds]

@@ -37,7 +37,7 @@ def write_plan(folder, locustfile, services, more=""):
 
 
 def open_search(plan, thresholds, max_users, by=None):
-    """The series and the goal of `capacity`. A whole search takes minutes, so the tests make only one of its runs."""
+    """The series and the goal of `capacity`. A whole search takes a minute, so the tests make only some steps."""
     base = BasePlan.open(plan, Overrides())
     goal = read_goal(base, CapacityOptions(thresholds, [], by, None, None, max_users, "1s", "4s"))
     return RunSeries("capacity", base, SeriesSettings(Path(plan).with_name("runs"), quiet=True)), goal

@@ -4,8 +4,9 @@ from itertools import pairwise
 
 import pytest
 
-from swarmproof.supervisor.search.capacity.loads import run_stages
-from swarmproof.supervisor.search.capacity.overload import read_recovery, stages_for
+from swarmproof.supervisor.search.capacity.loads import LevelStage
+from swarmproof.supervisor.search.capacity.overload import NORMAL, OVERLOAD, WATCHED_HOLDS, with_verdict
+from swarmproof.supervisor.search.capacity.stepper import LoadStepper
 from tests.supervisor.search.truth.runs import VISITOR, log_of, open_search, start_cases, write_plan
 
 pytestmark = pytest.mark.extended
@@ -24,9 +25,15 @@ def overload(folder, case):
     plan = write_plan(folder, RARE if is_rare else VISITOR, {"app": f"queue {'sheds' if is_rare else case} {CAPACITY}"})
     limits = [f"p99 < {LIMIT_S}s", *[f"p99{{GET /rare}} < {LIMIT_S}s"] * is_rare]
     series, goal = open_search(plan, limits, USERS)
-    stages = stages_for(goal, CAPACITY, CAPACITY + 1, 10 * CAPACITY, HOLD_S)
-    trial = run_stages(series, goal, case, stages, USERS)
-    return read_recovery(trial, goal, stages, CAPACITY), stages
+    stages = LevelStage(OVERLOAD * CAPACITY, HOLD_S), LevelStage(NORMAL * CAPACITY, WATCHED_HOLDS * HOLD_S)
+    stepper = LoadStepper(series, goal, [], case, stages[1]._replace(duration_s=0))
+    stepper.start(USERS, stages[0].level)
+    try:
+        stepper.measure(stages[1].level, USERS, "search", 0, is_ascending=False)
+        recovery = stepper.overload(*stages, USERS, CAPACITY)
+    finally:
+        stepper.end()
+    return with_verdict(recovery), stepper.load.changes[-1][0]
 
 
 @pytest.fixture(scope="module")
@@ -35,12 +42,11 @@ def results(request, tmp_path_factory):
 
 
 class Truth:
-    """Times count from the end of the overload, which is when its last request arrived."""
+    """Times count from the end of the overload."""
 
-    def __init__(self, recovery, stages):
+    def __init__(self, recovery, ended_s):
         log = log_of(recovery.trial.directory, "app")
         arrivals_s = [one["at_s"] for one in log if "arrived" in one]
-        ended_s = arrivals_s[round(sum(one.level * one.duration_s for one in stages[:-1])) - 1]
         self.replies = [
             (one["at_s"] - ended_s, one["status"] != 200 or one["took_s"] > LIMIT_S) for one in log if "status" in one
         ]
@@ -56,8 +62,8 @@ class Truth:
 
 @pytest.mark.parametrize("case", RECOVERING)
 def test_a_recovery_has_the_time_of_the_log(results, case):
-    recovery, stages = results[case].result()
-    truth = Truth(recovery, stages)
+    recovery, ended_s = results[case].result()
+    truth = Truth(recovery, ended_s)
     assert truth.bad_s
     calm_s = max(0, *truth.bad_s, *truth.stalls_s)
     if calm_s < truth.end_s - 5:
@@ -71,8 +77,8 @@ def test_a_recovery_has_the_time_of_the_log(results, case):
 
 @pytest.mark.parametrize("case", BROKEN)
 def test_a_server_that_fails_at_the_end_has_not_recovered(results, case):
-    recovery, stages = results[case].result()
-    truth = Truth(recovery, stages)
+    recovery, ended_s = results[case].result()
+    truth = Truth(recovery, ended_s)
     assert truth.bad_share(truth.end_s - 2) > 0.5
     assert not recovery.recovers
     if truth.bad_share(truth.end_s - 5) == 1 and not truth.stalls_s:

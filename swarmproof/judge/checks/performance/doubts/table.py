@@ -170,7 +170,7 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
         lambda on: why_later_ends_may_miss(on.samples, on.tolerated_s),
         "Requests, tasks or blocks began before the stage's end and could have missed the limit, but ended later. "
         "This sees requests that took at least 250 ms, and tasks or blocks that took about a second.",
-        omitted=_WHILE_RUNNING | _NO_STAGES,
+        omitted=_WHILE_RUNNING,
     ),
     Doubt(
         "ceased-pushes", Cause.WAITS, _MET, OfSamples,

@@ -1,0 +1,193 @@
+"""The steps of `capacity` share one load: its users join gradually, and the verdict at its end still counts."""
+
+import json
+from collections import Counter
+from types import SimpleNamespace
+
+import pytest
+
+from benchmarks.capacity import Case, true_users
+from swarmproof.judge.limit_language.limits import read_limit
+from swarmproof.records.measurements.evidence import USERS_PAST_ON_START, USERS_STARTED
+from swarmproof.supervisor.plan.overrides import Overrides
+from swarmproof.supervisor.search.capacity.finder import CapacityFinder
+from swarmproof.supervisor.search.capacity.goal import Goal
+from swarmproof.supervisor.search.capacity.joining import FIRST_BATCH, UserJoining
+from swarmproof.supervisor.search.capacity.results import CapacityResult
+from swarmproof.supervisor.search.capacity.step import CapacityStep, contents_of
+from swarmproof.supervisor.search.capacity.window import Breach
+from swarmproof.supervisor.search.series import RunSeries, SeriesSettings
+from swarmproof.supervisor.search.trial import SeriesTrial
+from swarmproof.supervisor.search.variants import BasePlan
+from tests.supervisor.search.simulated_load import System, search
+from tests.supervisor.search.truth.runs import VISITOR, log_of, open_search, write_plan
+from tests.support.real_runs import real_run
+
+USERS = Goal((read_limit("p95", "< 1s"),), by_rate=False)
+
+
+class Logins:
+    """One user runs at first. The server completes so many logins each second."""
+
+    def __init__(self, logins_per_s):
+        self.level = self.users = self.most_starting = 1
+        self.known_s, self.changes, self.added, self._logins_per_s = 100.0, [(100.0, 1)], [], logins_per_s
+        self.activity = {USERS_STARTED: Counter({0: 1}), USERS_PAST_ON_START: Counter({0: 1})}
+        self.contents = SimpleNamespace(latency=SimpleNamespace(evidence=self))
+
+    @property
+    def starting(self):
+        return self.users - self.activity[USERS_PAST_ON_START][0]
+
+    def change(self, level, users):
+        self.added.append(users - self.users)
+        self.level, self.users = level, users
+        self.most_starting = max(self.most_starting, self.starting)
+        return self.known_s + 0.1
+
+    def advance(self):
+        self.known_s += 1
+        assert self.known_s < 1000
+        self.activity[USERS_STARTED][0] = self.users
+        self.activity[USERS_PAST_ON_START][0] += min(self.starting, self._logins_per_s)
+        return int(self.known_s)
+
+
+@pytest.mark.parametrize(
+    ("logins_per_s", "users", "most_starting", "within_s"), [(3, 60, 8, 22), (10**6, 5000, 5000, 6)]
+)
+def test_users_join_as_quickly_as_they_can_sign_in(logins_per_s, users, most_starting, within_s):
+    load = Logins(logins_per_s)
+    joined = UserJoining(load, USERS).reach(users, users)
+    assert (joined.level, load.starting) == (users, 0)
+    assert load.most_starting <= most_starting
+    assert load.known_s - 1 <= joined.at_s <= 100 + within_s
+
+
+def test_users_who_think_alike_are_spread_over_their_think_time():
+    load = Logins(10**6)
+    UserJoining(load, USERS).reach(101, 101, spread_s=20)
+    assert load.added == [5] * 20
+
+
+def test_users_who_work_in_on_start_do_not_hold_up_the_search():
+    load = Logins(0)
+    assert UserJoining(load, USERS).reach(500, 500).at_s < 160
+
+
+def test_no_more_users_join_a_system_that_is_already_overloaded():
+    assert UserJoining(Logins(3), USERS).reach(500, 500, stop=lambda: True).level == 1 + FIRST_BATCH
+
+
+@pytest.fixture(scope="module")
+def base(tmp_path_factory):
+    """A plan that starts its service. No test runs it."""
+    return BasePlan.open(write_plan(tmp_path_factory.mktemp("plan"), VISITOR, {"app": "queue plain 1"}), Overrides())
+
+
+@pytest.mark.parametrize("login_s", [0, 0.3])
+@pytest.mark.parametrize("by", ["users", "rate"])
+def test_one_load_finds_the_capacity_however_slow_the_login(base, monkeypatch, by, login_s):
+    result, _, loads = search(base, monkeypatch, System(20, think_s=4, login_s=login_s), "p95 < 1s", by)
+    assert (result["exit_code"], result["recovers"], len(loads)) == (0, True, 1)
+    assert result["capacity_per_s"] == pytest.approx(20, rel=0.05)
+    if by == "users":
+        truth = true_users(Case(20, think_s=4, percent=95, limit_ms=1000))
+        assert result["capacity_users"] == pytest.approx(truth, rel=0.1)
+
+
+def test_a_service_that_an_overload_leaves_slow_is_started_anew(base, monkeypatch):
+    result, _, loads = search(base, monkeypatch, System(60, collapse_s=0.05), "p99 < 200ms", "rate")
+    assert (result["capacity_per_s"], result["recovers"]) == (pytest.approx(60, rel=0.1), False)
+    assert len(loads) > 1
+
+
+@pytest.mark.parametrize(("flaw", "exit_code"), [("invalid_above", 1), ("ends_above", 0)])
+def test_separate_runs_find_the_load_that_spoils_a_run(base, monkeypatch, flaw, exit_code):
+    result, finder, _ = search(base, monkeypatch, System(100, **{flaw: 50}), "p99 < 200ms", "rate")
+    assert (result["exit_code"], result["confirmed"]) == (exit_code, True)
+    assert 38 < result["capacity_per_s"] <= 50
+    assert not any(step.passed for step in finder.steps if step.trial.exit_code or step.level > 50)
+
+
+@pytest.mark.parametrize("noisy", [None, 80, 104])
+def test_a_load_that_both_passed_and_failed_widens_the_range(base, tmp_path, noisy):
+    series = RunSeries("capacity", base, SeriesSettings(tmp_path, quiet=True))
+    finder, trial = CapacityFinder(series, Goal(USERS.limits)), SeriesTrial(1, "steps", 0, tmp_path)
+
+    def step(level, *breaches):
+        finder.steps.append(CapacityStep(level, 5, "search", trial, list(breaches), throughput_per_s=level))
+        return finder.steps[-1]
+
+    slow = Breach("p95 < 1s", "p95 is 2 s")
+    if noisy:
+        step(noisy, slow), step(noisy)
+    finder.bracket.passing, finder.bracket.failing = step(100), step(103, slow)
+    summary = CapacityResult(finder, series).summary()
+    lower, upper = summary.data["lower_per_s"], summary.data["upper_per_s"]
+    assert (summary.data["noisy_levels"], "noisy" in dict(summary.facts)) == ([noisy] * bool(noisy), bool(noisy))
+    assert lower < noisy < upper if noisy else (lower, upper) == (100, 103)
+
+
+MEMBER = """
+import itertools, time
+from locust import HttpUser, between, task
+
+numbers = itertools.count()
+
+class Member(HttpUser):
+    wait_time = between(0.1, 0.3)
+
+    def on_start(self):
+        self.number = next(numbers)
+        self.client.get("/login")
+        time.sleep({login_s})
+
+    @task
+    def visit(self):
+        self.client.get("/")
+        {more}
+"""
+
+
+def in_one_load(folder, script, levels, thresholds, by, *, more=""):
+    series, goal = open_search(write_plan(folder, script, {"app": "queue plain 200"}, more), thresholds, 100, by)
+    finder = CapacityFinder(series, goal)
+
+    def measure():
+        with finder.one_load():
+            for level in levels:
+                finder.bracket.measure(level, False)
+
+    series.conduct(measure, lambda: CapacityResult(finder, series).summary(), ())
+    return series.trials, [step for step in finder.steps if step.purpose == "search"]
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("workers", [0, 2])
+@pytest.mark.parametrize("by", ["users", "rate"])
+def test_users_sign_in_once_and_each_step_has_the_load_of_the_log(tmp_path, by, workers):
+    script = MEMBER.format(login_s=2, more="")
+    (trial,), steps = in_one_load(tmp_path, script, (4, 20), ["p95 < 2s"], by, more=f"workers = {workers}\nusers = 12")
+    assert (trial.exit_code, [step.outcome for step in steps]) == (0, ["passed"] * 2), trial.reason
+    assert sum(contents_of(trial).latency.outcomes("GET /login")) == steps[-1].users
+    replies_s = [one["at_s"] for one in log_of(trial.directory, "app") if "status" in one]
+    for step in steps:
+        served = sum(step.seconds[0] <= at_s < step.seconds[1] for at_s in replies_s) / step.measured_s
+        assert step.requests_per_s == pytest.approx(served, rel=0.2)
+        assert step.throughput_per_s == pytest.approx(step.level * (1 if by == "rate" else 4.5), rel=0.35)
+    again = real_run(tmp_path, str(steps[0].plan), rate=None)
+    assert again.returncode == 0
+    assert json.loads(again.directory.file("run.json").read_text())["load"]["users"] == steps[0].users
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    "more", ["assert self.number < 6", "self.number > 5 and time.sleep(999)"], ids=["wrong", "stuck"]
+)
+def test_what_only_the_end_of_the_load_shows_takes_a_pass_away(tmp_path, more):
+    limits = ["p95 < 2s", "fail_ratio{task:Member.visit} < 1%"]
+    (trial,), steps = in_one_load(tmp_path, MEMBER.format(login_s=0, more=more), (4, 12), limits, "users")
+    assert not steps[-1].passed
+    assert trial.exit_code == 1 or "assert" not in more
+    assert trial.exit_code == 0 or not steps[0].passed
