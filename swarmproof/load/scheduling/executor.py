@@ -96,6 +96,8 @@ class Executor:
     def tick(self) -> None:
         """Is called several times a second, once Locust has started its first users."""
         status, runner = self.state, runner_of(self.environment)
+        if (now_ns := monotonic_ns()) >= self._second_end_ns:  # a search reads each second soon after its end
+            self._record_tallies(now_ns)
         if self.pool is None:
             users = (greenlet.args[0] for greenlet in runner.user_greenlets if greenlet.args)
             has_users = any(map(self.schedules, users))

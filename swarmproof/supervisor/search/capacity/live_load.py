@@ -21,8 +21,10 @@ from swarmproof.supervisor.search.capacity.loads import LevelStage, plan_for
 from swarmproof.supervisor.search.series import FIRST_OVERHEAD_S, OutOfTime, RunSeries
 
 _LOOK_EVERY_S: Final = 0.05
+#: A process counts the tasks of a second shortly after its end, and writes its line of progress after its records.
+_LAG_S: Final = 0.25
 #: A worker on this machine writes its records once a second.
-_LOCAL_WORKERS_LAG_S: Final = 1.2
+_LOCAL_WORKERS_LAG_S: Final = 1 + _LAG_S
 #: The share of a load's length that is kept of the budget for its final reads and its verdict.
 _CONCLUDING_SHARE: Final = 0.05
 #: The run time is only a bound, in case that the search cannot end the load.
@@ -55,7 +57,7 @@ class LiveLoad:
         self._tail: LatencyTail | None = None
         self._contents = Contents(self._run)
         load = series.base.plan.load
-        self._lag_s = WORKERS_LAG_S if load.kubernetes else _LOCAL_WORKERS_LAG_S if load.workers else 0.0
+        self._lag_s = WORKERS_LAG_S if load.kubernetes else _LOCAL_WORKERS_LAG_S if load.workers else _LAG_S
 
     @property
     def contents(self) -> Contents:

@@ -202,7 +202,9 @@ def read_step(
     window = MeasuredWindow(store, start, end, end)
     breaches, doubt, generator, step.doubt = step.breaches, step.doubt, step.generator, ""
     limits, counted = _read_window(step, goal, contents, window, earlier)
-    step.breaches = [] if step.is_cut else breaches or step.breaches
+    if breaches and not step.breaches:
+        doubt = doubt or "it seemed to fail, but its records were late"
+    step.breaches = [] if step.is_cut else step.breaches
     step.doubt = doubt or ("" if breaches else step.doubt)
     step.generator = generator or step.generator
     _read_failure(step, goal, contents)
