@@ -66,6 +66,8 @@ class Bracket[P: MeasuredLevel]:
         guesses = self._guesses()
         while self.failing is not None and (level := self._between(guesses, lowest)):
             self._try(level)
+            if self.failing.level == level and (self.failing.estimate or level) * max(_GUESSES) < level:
+                guesses = self._guesses()  # a clear overload gives a new estimate
         self._confirm(lowest)
 
     def _try(self, level: float) -> None:
