@@ -154,6 +154,9 @@ def compare(
         runs = _stored_runs(first, second, context)
         with progress_bar(runs, printer):
             raise typer.Exit(show(*runs, limits=fail_if or []))
+    for flag, url in (("--base", base), ("--host", host)):
+        if url is not None and not url.strip():  # both sides would get the same build
+            raise PlanError(f"{flag} is empty; give the address of that build")
     limits, sources = fail_if or [DEFAULT_LIMIT], (first, second or first)
     changes = [read_change(text) for text in limits]
     for flag, path in (("--html", html), ("--markdown", markdown)):
@@ -166,7 +169,7 @@ def compare(
     found = run_pair(builds, changes, out, say, printer.warn, in_turns=in_turns)
     for line in found.lines:
         (printer.aside if as_json else printer.result)(line)
-    code = show(found.base, found.new, limits=limits, objections=found.objections)
+    code = show(found.base, found.new, limits=limits)
     raise typer.Exit(found.exit_code or code)
 
 

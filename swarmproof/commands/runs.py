@@ -9,9 +9,8 @@ from swarmproof.records.exports import write_exports
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError, write_atomically
 from swarmproof.records.storage.replacing import replacing, write_output
 from swarmproof.report import print_report
-from swarmproof.report.comparison.change import Objection
 from swarmproof.report.comparison.comparing import compare
-from swarmproof.report.comparison.gate import exit_code, judge_changes, read_change
+from swarmproof.report.comparison.gate import judge_runs, read_change
 from swarmproof.report.comparison.periods import Timing
 from swarmproof.report.comparison.several_html import comparison_page, trend_page
 from swarmproof.report.comparison.several_text import comparison_lines, gate_lines, trend_lines
@@ -95,16 +94,15 @@ def compare_runs(
     as_json: bool,
     markdown: Path | None = None,
     limits: Sequence[str] = (),
-    objections: Sequence[Objection] = (),
 ) -> int:
-    """Two runs side by side; the exit code, which only `limits` and `objections` can make another than 0.
+    """Two runs side by side; the exit code, which only `limits` can make another than 0.
 
     Errors: GateError, RunDirectoryError.
     """
     changes = [read_change(text) for text in limits]
     a, b = (read_contents(RunDirectory.open(path)) for path in (first, second))
     found = compare(a, b)
-    outcomes = [*judge_changes(changes, a, b), *objections]
+    outcomes, code = judge_runs(changes, a, b)
     if as_json:
         gate = {"fail_if": [one.to_json() for one in outcomes]} if outcomes else {}
         printer.write(json.dumps(found.to_json() | gate, indent=2) + "\n")
@@ -120,7 +118,7 @@ def compare_runs(
         _write(html, comparison_page(found, a, b))
         if not as_json:
             printer.result(f"page    {html}")
-    return exit_code(outcomes)
+    return code
 
 
 def _write(path: Path, text: str, option: str = "--html") -> None:

@@ -25,6 +25,7 @@ class PairOrders(JsonRecord):
     #: When the users may start.
     start_ns: int = 0
     in_turns: bool = False
+    turns_prevented_by: str = ""
     #: The seconds that belong to this side.
     turns_ns: Sequence[tuple[int, int]] = ()
     #: When no task may start: in the other side's turns, and at the end of its own, so that its requests can finish.
@@ -44,7 +45,8 @@ class PairOrders(JsonRecord):
 
     def pairing_until(self, end_ns: int) -> Pairing:
         """Return the entry of run.json for a load that has run until then."""
-        return Pairing(id=self.id, in_turns=self.in_turns, turns_ns=[one for one in self.turns_ns if one[1] <= end_ns])
+        ended = [one for one in self.turns_ns if one[1] <= end_ns]
+        return Pairing(id=self.id, in_turns=self.in_turns, turns_ns=ended, turns_prevented_by=self.turns_prevented_by)
 
 
 def _orders_file(run: RunDirectory) -> Path:

@@ -363,7 +363,7 @@ FEATURES = {
         "test_a_loss_is_found_without_a_fault_in_the_plan_and_counted_as_the_server_does"
     ),
     "compare two builds under one load": (
-        "supervisor/search/paired/test_runs.py::test_a_faster_build_passes_as_soon_as_that_is_known",
+        "supervisor/search/paired/test_runs.py::test_healthy_builds_start_together",
         "supervisor/search/paired/test_runs.py::test_a_slower_build_fails_and_is_named",
     ),
     "compare": both("end_to_end/test_compare.py::test_only_a_change_to_the_slower_server_fails"),

@@ -301,6 +301,8 @@ class Pairing(JsonRecord):
     in_turns: bool = False
     #: From when to when this side had the load, for each turn that has ended.
     turns_ns: Sequence[tuple[int, int]] = ()
+    #: If the builds filled the cores and could not take turns: what the load has that prevented it, such as "stages".
+    turns_prevented_by: str = ""
 
 
 class RunInfo(JsonRecord):

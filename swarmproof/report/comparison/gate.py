@@ -3,20 +3,26 @@
 `estimates` gives the interval of each change, `excess` holds it against the limit, and `each_name` has the rules for
 `*`. The judge's table of doubts then decides whether the outcome stands.
 
-No limit passes on a run that is invalid or unproven, or on figures that its failures may have flattered.
+No limit passes on a run that is invalid or unproven, or on figures that its failures may have flattered. Paired runs
+must also have had the same load to its end, and `judge_runs` reads that from their records.
 """
 
-from collections.abc import Sequence, Set
+from collections.abc import Iterator, Sequence, Set
 from dataclasses import replace
 from typing import Final
 
-from swarmproof.core.exit_codes import EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.core.lookups import reading_once
+from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.checks.performance.doubts import Caller, decide
 from swarmproof.judge.checks.performance.doubts import Outcome as Standing
 from swarmproof.judge.limit_language.limit_names import REQUEST_PREFIX, find_metric, name_note
 from swarmproof.judge.limit_language.selector_syntax import EACH, parse_selector
 from swarmproof.judge.limit_language.selectors import each_name
+from swarmproof.records.run import phases
+from swarmproof.records.run.invocation import Way
+from swarmproof.records.run.run_info import RunInfo
+from swarmproof.records.run.traffic import addresses_in_host
 from swarmproof.report.comparison.change import (
     FAILED,
     KEPT,
@@ -24,6 +30,7 @@ from swarmproof.report.comparison.change import (
     Change,
     GateError,
     NameOutcome,
+    Objection,
     Outcome,
     read_change,
 )
@@ -31,6 +38,7 @@ from swarmproof.report.comparison.doubts import ComparedEach, ComparedLimit, Com
 from swarmproof.report.comparison.each_name import NEW, RARE, EachName, listed
 from swarmproof.report.comparison.estimates import Estimator
 from swarmproof.report.comparison.excess import judge_figures, why_too_short
+from swarmproof.report.comparison.periods import Timing, timing_of
 from swarmproof.report.comparison.selected_runs import (
     Selected,
     compared_names,
@@ -41,14 +49,88 @@ from swarmproof.report.comparison.selected_runs import (
 from swarmproof.report.comparison.staged_runs import in_their_stage, why_stage_is_unproven
 from swarmproof.report.contents import Contents
 
-__all__ = ["FAILED", "KEPT", "UNKNOWN", "Change", "GateError", "Outcome", "exit_code", "judge_changes", "read_change"]
+__all__ = [
+    "FAILED",
+    "KEPT",
+    "UNKNOWN",
+    "Change",
+    "GateError",
+    "Outcome",
+    "exit_code",
+    "judge_changes",
+    "judge_runs",
+    "read_change",
+]
 
 _STANDINGS: Final = {KEPT: Standing.MET, FAILED: Standing.MISSED, RARE: Standing.UNMEASURED, UNKNOWN: Standing.UNKNOWN}
+#: Users that ignored the turns would have as many requests in those of the other side as in their own.
+_MOST_OUT_OF_TURN: Final = 0.5
+#: A load shape ends both loads at about the same time.
+_SAME_END_S: Final = 5
 
 
 def exit_code(outcomes: Sequence[Outcome]) -> int:
     found = {one.outcome for one in outcomes}
     return EXIT_THRESHOLD if FAILED in found else EXIT_UNKNOWN if UNKNOWN in found else EXIT_VALID
+
+
+def judge_runs(changes: Sequence[Change], base: Contents, run: Contents) -> tuple[list[Outcome], int]:
+    """Return all outcomes of `compare`, and its exit code. Errors: GateError."""
+    outcomes = judge_changes(changes, base, run)
+    if not changes or timing_of(base, run) is Timing.SEPARATE:
+        return outcomes, exit_code(outcomes)
+    outcomes += _objections(base, run)
+    if run.result.exit_code == EXIT_INVALID:
+        return outcomes, EXIT_INVALID
+    has_harness_error = EXIT_HARNESS in (base.result.exit_code, run.result.exit_code)
+    return outcomes, EXIT_HARNESS if has_harness_error else exit_code(outcomes)
+
+
+def _objections(base: Contents, run: Contents) -> Iterator[Objection]:
+    """Yield what keeps paired runs from passing, whatever their figures are."""
+    for label, name, side, other in (("base", "the base", base, run), ("new", "the new build", run, base)):
+        result = side.result
+        if result.exit_code != EXIT_VALID and (result.exit_code is not None or side.info.way is not Way.LOCUST):
+            has_failed = side is run and result.exit_code in (EXIT_INVALID, EXIT_THRESHOLD)
+            text = f"the run of {name} did not pass ({result.headline})"
+            yield Objection(f"{label} run", FAILED if has_failed else UNKNOWN, text)
+        elif why := _why_cut_short(side.info, other.info):
+            yield Objection(f"{label} run", UNKNOWN, f"the load of {name} {why}")
+        if _reached_only_other(side, other):
+            text = f"the users of {name} connected to the other build, and not to their own"
+            yield Objection(f"{label} host", UNKNOWN, f"{text}; use relative URLs in the locustfile")
+    if course := base.info.pairing.turns_prevented_by or run.info.pairing.turns_prevented_by:
+        text = f"the builds filled the cores, and a load with {course} cannot take turns"
+        yield Objection("shared cores", UNKNOWN, f"{text}; lower the load, or run them one after the other")
+    if _ignored_turns(base, run) or _ignored_turns(run, base):
+        text = "the users went on in the other build's turns, because their tasks are long"
+        yield Objection("turns", UNKNOWN, f"{text}; use a SequentialTaskSet, or run the builds one after the other")
+
+
+def _why_cut_short(side: RunInfo, other: RunInfo) -> str:
+    if side.interrupted or side.ending.cause in (phases.BY_HAND, phases.TERMINATED, phases.ABORTED):
+        return "was interrupted"
+    earlier_s = ((other.load.end_ns or 0) - (side.load.end_ns or 0)) / NS_PER_S
+    if side.ending.cause == phases.SCRIPT and (other.ending.cause == phases.COMPARED or earlier_s > _SAME_END_S):
+        return "was ended early by its locustfile"
+    return ""
+
+
+def _reached_only_other(side: Contents, other: Contents) -> bool:
+    own, foreign = (addresses_in_host(one.info.load.host or "") for one in (side, other))
+    reached = side.latency.evidence.destinations.keys()
+    return bool(own and reached & foreign and not reached & own)
+
+
+def _ignored_turns(side: Contents, other: Contents) -> bool:
+    own, foreign = (
+        sum(
+            sum(side.latency.outcomes(None, begin_ns // NS_PER_S, end_ns // NS_PER_S))
+            for begin_ns, end_ns in one.info.pairing.turns_ns
+        )
+        for one in (side, other)
+    )
+    return foreign > _MOST_OUT_OF_TURN * own
 
 
 @reading_once()

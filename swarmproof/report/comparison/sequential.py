@@ -19,12 +19,14 @@ from swarmproof.report.contents import Contents
 
 @dataclass(frozen=True, slots=True)
 class Look:
-    """What the records show so far. The result is that of `judge_changes` on the finished runs."""
+    """What the records show so far. The result is that of `judge_runs` on the finished runs."""
 
     #: FAILED if a limit has failed, KEPT if all are kept, and otherwise UNKNOWN.
     outcome: str = UNKNOWN
     #: The request names or limits that are still open.
     undecided: tuple[str, ...] = ()
+    #: Whether the records have turns. Then only those are compared.
+    in_turns: bool = False
 
     @property
     def is_decided(self) -> bool:
@@ -47,9 +49,10 @@ class SequentialGate:
             return Look()
         outcomes = [self._judge(change, base, run) for change in self._changes]
         undecided = tuple(dict.fromkeys(name for found in outcomes for name in _undecided(found)))
+        in_turns = timing_of(base, run) is Timing.IN_TURNS
         if any(found.outcome == FAILED for found in outcomes):
-            return Look(FAILED, undecided)
-        return Look(KEPT if outcomes and not undecided else UNKNOWN, undecided)
+            return Look(FAILED, undecided, in_turns)
+        return Look(KEPT if outcomes and not undecided else UNKNOWN, undecided, in_turns)
 
     def _read(self, side: int) -> Contents | None:
         """Return None until the measured load has begun."""

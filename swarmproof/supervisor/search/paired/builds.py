@@ -1,15 +1,16 @@
 """The two builds of a comparison: their plans, with the same seed and amount of load."""
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final, Self
 
+from swarmproof.faults.schedule import FaultSpec
 from swarmproof.records.breakdown.steps import has_one_level
 from swarmproof.records.loads.profile import LoadProfile
 from swarmproof.supervisor.api.execution import OpenedPlan, is_plan, open_plan
 from swarmproof.supervisor.api.locust_settings import with_settings
 from swarmproof.supervisor.plan.errors import PlanError
-from swarmproof.supervisor.plan.load_tables import LoadTable
+from swarmproof.supervisor.plan.load_tables import AUTO, LoadTable
 from swarmproof.supervisor.plan.overrides import Overrides
 from swarmproof.supervisor.search.variants import BasePlan
 
@@ -19,6 +20,8 @@ NEW: Final = "new"
 DEFAULT_TIME_LIMIT: Final = "2m"
 #: The keys of [load] that say how much load there is.
 _AMOUNTS: Final = ("users", "spawn_rate", "arrivals", "iterations", "classes", "run_time", "warm_up", "workers")
+#: Those that say how it is counted and sent.
+_MANNERS: Final = ("rate_counts", "engine", "fast_requests")
 
 
 @dataclass(frozen=True)
@@ -75,6 +78,9 @@ def open_builds(
     if new.base.resolved.needs_script_end and not (new.base.resolved.shapes or new.base.resolved.profile.is_finite):
         options = {**options, "run_time": DEFAULT_TIME_LIMIT}
         new = Build.open(NEW, sources[1], options, launch, opened)
+    if (workers := new.base.plan.load.workers) or options.get("workers") == AUTO:  # each run would count "auto" anew
+        options = {**options, "workers": workers}
+        new = Build.open(NEW, sources[1], options, launch, opened)
     of_base = {**options, **({"host": base_host} if base_host else {})}
     if sources[0] != sources[1]:
         opened = open_plan(sources[0])
@@ -84,11 +90,18 @@ def open_builds(
     base = Build.open(BASE, sources[0], of_base, launch, opened)
     for key in _differences(base.base.plan.load, new.base.plan.load):
         raise PlanError(f"the plans differ in `{key}` of [load], so their times cannot be compared; make it the same")
+    if _faults_of(base) != _faults_of(new):
+        raise PlanError("the plans differ in their faults, so their times cannot be compared; make them the same")
     return base, new
 
 
+def _faults_of(build: Build) -> list[FaultSpec]:
+    """Each build may deploy a version of its own."""
+    return [replace(fault, options=()) if fault.version else fault for fault in build.base.plan.faults()]
+
+
 def _differences(base: LoadTable, new: LoadTable) -> Iterator[str]:
-    yield from (key for key in _AMOUNTS if getattr(base, key) != getattr(new, key))
+    yield from (key for key in _AMOUNTS + _MANNERS if getattr(base, key) != getattr(new, key))
     if base.schedule() != new.schedule():
         yield "rate"
 

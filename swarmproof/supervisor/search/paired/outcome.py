@@ -1,18 +1,14 @@
-"""Runs a paired comparison, and says what the two runs have against a pass, apart from their figures."""
+"""Runs a paired comparison from the check of its plans to two stored runs."""
 
 import shutil
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final
 
-from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_THRESHOLD, EXIT_VALID
-from swarmproof.core.units import NS_PER_S
-from swarmproof.records.measurements.latency import LatencyStore
-from swarmproof.records.run.run_info import read_run_info
-from swarmproof.records.run_directory import RunDirectoryError, new_folder, point_latest_at
-from swarmproof.report.comparison.change import FAILED, UNKNOWN, Change, Objection
+from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_VALID
+from swarmproof.records.run_directory import new_folder, point_latest_at
+from swarmproof.report.comparison.change import Change
 from swarmproof.report.result import headline_of
 from swarmproof.report.text.lines import labelled
 from swarmproof.supervisor.plan.errors import PlanError
@@ -24,9 +20,6 @@ from swarmproof.supervisor.search.paired.side import Side
 from swarmproof.supervisor.search.shared import shared_by_runs
 from swarmproof.targets.runtime.errors import TargetError
 
-#: Users that ignored the turns would have as many requests in those of the other side as in their own.
-_MOST_OUT_OF_TURN: Final = 0.5
-
 
 @dataclass(frozen=True)
 class PairedRuns:
@@ -34,9 +27,7 @@ class PairedRuns:
 
     base: Path
     new: Path
-    #: What keeps the comparison from passing, whatever its figures are.
-    objections: Sequence[Objection]
-    #: The exit code that takes precedence over that of the comparison; 0 if there is none.
+    #: The exit code of Ctrl-C or of a harness error, which the records may lack; otherwise 0.
     exit_code: int
     #: For the console: the result of each run that is not valid, which may quote a reply.
     lines: Sequence[str]
@@ -67,10 +58,10 @@ def run_pair(
             f"the load of {_name(side)} did not start: {side.error if side.result is None else side.result.reason}"
         )
     point_latest_at(folder.parent, new.run.path)
-    codes = [EXIT_INTERRUPTED] * pair.is_interrupted + [EXIT_INVALID] * (new.exit_code == EXIT_INVALID)
-    codes += [EXIT_HARNESS] * (EXIT_HARNESS in (base.exit_code, new.exit_code))
+    has_error = EXIT_HARNESS in (base.exit_code, new.exit_code) and new.exit_code != EXIT_INVALID
+    code = EXIT_INTERRUPTED if pair.is_interrupted else EXIT_HARNESS if has_error else EXIT_VALID
     lines = [line for side in pair.sides for line in _lines(side)]
-    return PairedRuns(base.run.path, new.run.path, list(_objections(pair)), next(iter(codes), EXIT_VALID), lines)
+    return PairedRuns(base.run.path, new.run.path, code, lines)
 
 
 def _check(builds: tuple[Build, Build], warn: Callable[[str], None], *, in_turns: bool) -> None:
@@ -94,32 +85,3 @@ def _lines(side: Side) -> Iterator[str]:
         yield labelled(side.label, f"{headline_of(EXIT_HARNESS)[0]}: {side.error}")
     elif side.exit_code != EXIT_VALID:
         yield labelled(side.label, f"{side.result.headline}: {side.result.summary or side.result.reason}")
-
-
-def _objections(pair: Pair) -> Iterator[Objection]:
-    for side in pair.sides:
-        if side.exit_code != EXIT_VALID:
-            has_failed = side.label == NEW and side.exit_code in (EXIT_INVALID, EXIT_THRESHOLD)
-            text = f"the run of {_name(side)} did not pass ({headline_of(side.exit_code)[0]})"
-            yield Objection(f"{side.label} run", FAILED if has_failed else UNKNOWN, text)
-    if pair.turns_prevented_by:
-        text = f"the builds filled the cores, and a load with {pair.turns_prevented_by} cannot take turns"
-        yield Objection("shared cores", UNKNOWN, f"{text}; lower the load, or compare two stored runs")
-    if any(_ignored_turns(side, other) for side, other in (pair.sides, pair.sides[::-1])):
-        text = "the users went on in the other build's turns, because their tasks are long"
-        yield Objection("turns", UNKNOWN, f"{text}; divide them into a SequentialTaskSet, or compare two stored runs")
-
-
-def _ignored_turns(side: Side, other: Side) -> bool:
-    try:
-        turns = [read_run_info(one.run).pairing.turns_ns for one in (side, other)]
-        store = LatencyStore.load(side.run) if all(turns) else None
-    except RunDirectoryError:  # the comparison reports damaged records
-        return False
-    if store is None:
-        return False
-    own, foreign = (
-        sum(sum(store.outcomes(None, begin_ns // NS_PER_S, end_ns // NS_PER_S)) for begin_ns, end_ns in periods)
-        for periods in turns
-    )
-    return foreign > _MOST_OUT_OF_TURN * own

@@ -58,11 +58,10 @@ class Pair:
         self._id = secrets.token_hex(8)
         self._start_ns = 0
         self._turns: Turns | None = None
+        self._turns_prevented_by = ""
         self._shown: set[str] = set()
         #: The base and the new build.
         self.sides: list[Side] = []
-        #: If the builds filled the cores and could not take turns: what the load has that prevented it.
-        self.turns_prevented_by = ""
         #: The side that ended before the load began.
         self.unready: Side | None = None
         self.is_interrupted = False
@@ -104,6 +103,8 @@ class Pair:
         base, new = self.sides
         if base.host == new.host and self._local_ports() and all(starts_servers(one.base) for one in self._builds):
             raise refusal(f"both start their servers for {new.host}; use {{port}}, which is a free port")
+        if base.host == new.host and not any(starts_servers(one.base) for one in self._builds):
+            self._warn("both sides load the same address, so this compares a build with itself")
         self._start_ns = time.monotonic_ns() + _START_LEAD_NS
         if self._wants_turns:
             self._turns = Turns(self._start_ns)
@@ -129,7 +130,8 @@ class Pair:
     def _lead(self) -> None:
         """Follow the loads until one has ended or the answer is known."""
         base, new = self.sides
-        gate, cores = SequentialGate(self._changes, base.run, new.run), CoreUse([one.child.pid for one in self.sides])
+        gate, pids = SequentialGate(self._changes, base.run, new.run), [one.child.pid for one in self.sides]
+        ramp_cores, cores = CoreUse(pids), CoreUse(pids)
         second, look_s, shown_s = 0, 0.0, time.monotonic()
         while not any(side.has_load_ended for side in self.sides):
             self._pause()
@@ -137,19 +139,24 @@ class Pair:
             if second == (second := int(now_s - _LOOK_AFTER_S)):
                 continue
             is_steady = all(side.are_users_at_work for side in self.sides)
-            if self._turns is None and is_steady:
-                cores.sample(self._local_ports(), sum(side.container_cores() for side in self.sides))
-                self._choose_turns(cores)
+            if self._turns is None and all(side.progress for side in self.sides):
+                used = cores if is_steady else ramp_cores
+                used.sample(self._local_ports(), sum(side.container_cores() for side in self.sides))
+                if cores.is_known:
+                    self._choose_turns(cores, self._own_course)
+                else:  # the ramp may last until the time limit
+                    self._choose_turns(ramp_cores, self._own_course or "a long ramp")
             if self._turns:
                 self._give_orders()
             if now_s < look_s or not all(side.progress for side in self.sides):
                 continue
             began_s = time.process_time()
             look = gate.look()
-            may_end = look.is_decided and is_steady and (self._turns or cores.is_known) and not self._own_course
+            is_final = look.in_turns if self._turns else cores.is_known  # turns discard the seconds before them
+            may_end = look.is_decided and is_final and is_steady and not self._own_course
             needy = self._limits_needing_load() if may_end and look.outcome == KEPT else []
             if may_end and not needy:
-                self._say(labelled("load", f"the answer is known after {self._elapsed()}"))
+                self._say(labelled("load", f"ending after {self._elapsed()}, since more of it is not needed"))
                 break
             look_s = now_s + (time.process_time() - began_s) / _CPU_SHARE
             if now_s >= shown_s + _PROGRESS_EVERY_S:
@@ -162,9 +169,12 @@ class Pair:
         for side in self.sides if not self._own_course else ():
             side.end_load()
 
-    def _choose_turns(self, cores: CoreUse) -> None:
-        self.turns_prevented_by = self._own_course if cores.is_full else ""
-        if cores.is_full and not self._own_course:
+    def _choose_turns(self, cores: CoreUse, obstacle: str) -> None:
+        """`obstacle` is what keeps this load from taking turns, or ""."""
+        if (prevented_by := obstacle if cores.is_full else "") != self._turns_prevented_by:
+            self._turns_prevented_by = prevented_by
+            self._give_orders()
+        if cores.is_full and not obstacle:
             self._turns = Turns(time.monotonic_ns() + LEAD_NS)
             why = f"the builds and their load use {min(cores.share, 1):.0%} of the cores, and would slow each other"
             self._say(labelled("load", f"in turns from now on: {why}"))
@@ -175,7 +185,7 @@ class Pair:
         if turns and not turns.extend(time.monotonic_ns(), response_ns):
             return
         for number, side in enumerate(self.sides):
-            orders = PairOrders(id=self._id, start_ns=self._start_ns)
+            orders = PairOrders(id=self._id, start_ns=self._start_ns, turns_prevented_by=self._turns_prevented_by)
             if turns:
                 orders |= PairOrders(in_turns=True, turns_ns=turns.turns_ns[number], pauses_ns=turns.pauses_ns[number])
             orders.write(side.run)

@@ -1,5 +1,6 @@
 """What `swarmproof compare` makes of its command line and plans, before any load."""
 
+import itertools
 from pathlib import Path
 
 import pytest
@@ -7,6 +8,7 @@ from typer.testing import CliRunner
 
 from swarmproof.commands import comparison
 from swarmproof.commands.cli import app
+from swarmproof.supervisor.plan import load_tables
 from swarmproof.supervisor.plan.errors import PlanError
 from swarmproof.supervisor.plan.toml import dump_toml
 from swarmproof.supervisor.search.paired import outcome
@@ -69,6 +71,27 @@ def test_a_difference_that_no_option_removes_is_refused():
     ending = ending_of(write_plan("base/plan.toml", SERVER, rate="5"), write_plan("plan.toml", SERVER))
     assert isinstance(ending, PlanError)
     assert "`rate`" in str(ending)
+
+
+@pytest.mark.parametrize(
+    "more", [{"fast_requests": True}, {"faults": ({"kind": "kill", "target": "all", "at": "1s"},)}], ids=str
+)
+def test_a_base_with_another_test_is_refused(more):
+    ending = ending_of(write_plan("base/plan.toml", SERVER, **more), write_plan("plan.toml", SERVER))
+    assert isinstance(ending, PlanError)
+    assert "the plans differ" in str(ending)
+
+
+@pytest.mark.parametrize("hosts", [("--base=", *HOSTS[2:]), (*HOSTS[:3], "")])
+def test_an_empty_address_is_refused(hosts):
+    assert isinstance(ending_of(write_plan("plan.toml", host=HOSTS[1]), *hosts), PlanError)
+
+
+def test_the_free_cores_are_counted_once(monkeypatch):
+    counts = itertools.count(1)
+    monkeypatch.setattr(load_tables, "automatic_workers", lambda **_: next(counts))
+    (base, new), _, _ = accepted(write_plan("plan.toml"), *HOSTS, "--workers=auto")
+    assert base.load.workers == new.load.workers
 
 
 @pytest.mark.parametrize(

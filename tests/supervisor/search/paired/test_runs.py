@@ -36,7 +36,7 @@ class Visitor(FastHttpUser):
     def b(self):
         self.client.get("/b")
 """
-#: Far from the 0% of an unchanged name and the 400% of a changed one, even on a busy machine.
+#: Far from the 0% of an unchanged name and the many times of a changed one, even on a busy machine.
 GATE = ("--fail-if", "p50{*} > +100%")
 
 
@@ -97,21 +97,39 @@ def assert_turns(run: RealRun) -> None:
 
 
 @pytest.mark.further
-def test_a_faster_build_passes_as_soon_as_that_is_known(run):
-    write_plans(run, 0.1, 0.02, waits_s=(0, 3))
-    run.start("base.toml", "new.toml", *GATE, "-t", "1h", command="compare")
+def test_healthy_builds_start_together(run):
+    """No limit can be decided in so short a time, so the result does not depend on the machine's noise."""
+    write_plans(run, 0.02, 0.02, waits_s=(0, 1))
+    run.start("base.toml", "new.toml", *GATE, "-t", "4s", "--json", command="compare")
     result = run.wait()
-    assert result.returncode == 0
+    assert result.returncode == 2
+    assert [(one["limit"], one["outcome"]) for one in json.loads(result.stdout)["fail_if"]] == [(GATE[1], "unknown")]
     for side in SIDES:
         assert_ordinary(run, side)
-        assert info_of(run, side).ending.cause == COMPARED
     assert served(run, "base")[0] > info_of(run, "new").start_ns / 1e9  # it has waited for the other's server
     assert info_of(run, "base").pairing.id == info_of(run, "new").pairing.id != ""
 
 
+@pytest.mark.extended
+def test_a_faster_build_passes_as_soon_as_that_is_known(run):
+    run.start("script.py", *serve(run, 0.1, 0.02), *GATE, "-t", "1h", command="compare", users=8)
+    assert run.wait().returncode == 0
+    for side in SIDES:
+        assert_ordinary(run, side)
+        assert info_of(run, side).ending.cause == COMPARED
+
+
+@pytest.mark.extended
+def test_a_script_that_ignores_its_host_is_objected_to(run):
+    base, host = serve(run, 0.02, 0.02)
+    (run.folder / "script.py").write_text(SCRIPT.replace('"/', f'"{base.partition("=")[2]}/').replace("Fast", ""))
+    run.start("script.py", base, host, "-t3s", "--json", command="compare", users=2)
+    assert [one["limit"] for one in json.loads(run.wait().stdout)["fail_if"]][1:] == ["new host"]
+
+
 @pytest.mark.further
 def test_a_slower_build_fails_and_is_named(run):
-    base, host = serve(run, 0.02, 0.1)
+    base, host = serve(run, 0.02, 0.5)
     base = base.replace("://", "://tester:hunter2hunter2@")
     run.start("script.py", base, host, *GATE, "-t1h", "--json", "--markdown=summary.md", command="compare", users=8)
     result = run.wait()
@@ -122,6 +140,7 @@ def test_a_slower_build_fails_and_is_named(run):
     assert "hunter2" not in result.console + (run.folder / "summary.md").read_text()
     for side in SIDES:
         assert_ordinary(run, side)
+        assert info_of(run, side).ending.cause == COMPARED
 
 
 @pytest.mark.extended
