@@ -62,6 +62,12 @@ def highest_equivalent_us(indices: Ints) -> Ints:
     return lowest_equivalent_us(indices + 1) - 1
 
 
+def _highest_us(index: int) -> int:
+    """Return `highest_equivalent_us` of one bucket. For a few, arrays are mostly overhead."""
+    shift = max((index >> _SUB_BUCKET_HALF_MAGNITUDE) - 1, 0)
+    return ((index - (shift << _SUB_BUCKET_HALF_MAGNITUDE) + 1) << shift) - 1
+
+
 def lowest_equivalent_us(indices: Ints) -> Ints:
     shift = np.maximum((indices >> _SUB_BUCKET_HALF_MAGNITUDE) - 1, 0)
     values: Ints = (indices - (shift << _SUB_BUCKET_HALF_MAGNITUDE)) << shift
@@ -118,13 +124,12 @@ class Histogram:
 
     def percentiles_us(self, percents: Sequence[float]) -> list[float]:
         """Several at once, for hardly more than one."""
-        total = self.total
-        if not total:
+        ranks = self.counts.cumsum()
+        if not (total := int(ranks[-1]) if len(ranks) else 0):
             return [0.0] * len(percents)
         wanted = [max(1, math.ceil(math.nextafter(percent, -math.inf) * total / 100)) for percent in percents]
-        positions = self.counts.cumsum().searchsorted(wanted)
-        values = highest_equivalent_us(self.indices.take(positions, mode="clip"))
-        return [float(min(max(value, self.min_us), self.max_us)) for value in values.tolist()]
+        values = map(_highest_us, self.indices.take(ranks.searchsorted(wanted), mode="clip").tolist())
+        return [float(min(max(value, self.min_us), self.max_us)) for value in values]
 
     def above(self, limit_us: float) -> Histogram:
         """The buckets whose values are all above the limit."""

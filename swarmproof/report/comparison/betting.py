@@ -99,12 +99,12 @@ def _wealth(observed: Observations, change: float, sign: int, *, is_paired: bool
     Paired runs are followed while they grow, so their greatest wealth counts, and what is once rejected stays so.
     """
     allowed, run = sign * observed.allowed(change), sign * observed.run - observed.blur
-    middle = slice((run.shape[1] - 1) // 2, run.shape[1] // 2 + 1)
-    limits, figures = allowed[:, middle].mean(axis=1), run[:, middle].mean(axis=1)
+    lower, upper = (run.shape[1] - 1) // 2, run.shape[1] // 2
+    limits, figures = ((side[:, lower] + side[:, upper]) / 2 for side in (allowed, run))
     scale = 1.0 if observed.is_additive else np.maximum(np.abs(figures) + np.abs(limits), np.finfo(float).tiny)
     distances = np.tanh(_STEEPNESSES * (figures - limits) / scale)
     if run.shape[1] > 1:
-        ranks = np.sign(run[:, :, np.newaxis] - allowed[:, np.newaxis, :]).mean(axis=(1, 2))
+        ranks = np.sign(run[:, :, np.newaxis] - allowed[:, np.newaxis, :]).sum(axis=(1, 2)) / run.shape[1] ** 2
         wealth = _ON_RANKS * _returns(ranks * observed.weights) + (1 - _ON_RANKS) * _returns(distances[0])
     else:
         wealth = _returns(distances)

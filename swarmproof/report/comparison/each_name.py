@@ -1,7 +1,7 @@
 """A limit of `compare --fail-if` on each request name: `p50{*} > +25%`.
 
 Each name is judged by its own interval, which allows for the number of names. Names that are rare or new cannot be
-compared: they are listed, and must be a small part of the load.
+compared: they are listed, must be a small part of the load, and must not be far beyond the limit in the whole runs.
 """
 
 from collections.abc import Callable, Sequence
@@ -9,13 +9,13 @@ from statistics import NormalDist
 from typing import Final
 
 from swarmproof.core.units import US_PER_S
-from swarmproof.judge.limit_language.statistics import FAIL_RATIO
+from swarmproof.judge.limit_language.statistics import FAIL_RATIO, statistic_named
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.report.changes.detection import SURE_Z
 from swarmproof.report.comparison.betting import FALSE_ALARMS
 from swarmproof.report.comparison.change import FAILED, KEPT, UNKNOWN, Change, NameOutcome, Outcome
 from swarmproof.report.comparison.estimates import LEAST_SEPARATE, WITHIN, Estimate, Estimator, needed_samples
-from swarmproof.report.comparison.excess import standing
+from swarmproof.report.comparison.excess import gap_text, parts_of_load, standing
 from swarmproof.report.comparison.figures import beside_baseline, counted_outcomes, share_noise, shown_figure
 from swarmproof.report.numbers import count, some
 
@@ -27,6 +27,10 @@ NEW: Final = "new"
 MOST_UNCOMPARED: Final = 0.1
 #: A figure that is so many times worse is never passed as too rare.
 _GROSS_FACTOR: Final = 2
+#: A time that has not doubled is suspect only if this share of the requests is beyond the limit.
+_MOST_REQUESTS: Final = 0.75
+#: Fewer requests may be absent from the other run by chance, whatever the statistic.
+_LEAST_MISSED: Final = needed_samples(statistic_named("p50"))
 #: The names of one kind that the text shows. JSON has all.
 _MOST_LISTED: Final = 5
 
@@ -40,6 +44,8 @@ class EachName:
         self._estimates = {name: found for name, found in estimates.items() if any(found.sizes)}
         self._totals = [sum(found.sizes[side] for found in self._estimates.values()) for side in (0, 1)]
         self._needed = needed_samples(change.statistic)
+        #: The names that could raise a false alarm. A share that is zero in both runs cannot.
+        self._candidates = sum(bool(found.base or found.run) for found in self._estimates.values())
 
     def worse(self) -> list[NameOutcome]:
         """Return the names that are clearly beyond the limit."""
@@ -75,15 +81,34 @@ class EachName:
         if base is not None and run is not None:
             compared = beside_baseline(change, base, run, found.interval, is_time=True)
             figures = f"is {shown_figure(change, run, is_time=True)}, {compared}"
+        outcome = standing(change, found, is_paired=is_paired)
+        if outcome != FAILED and after and (gap := self._gap(name, found)):
+            return result(UNKNOWN, f"{figures}, but {gap}")
         if found.interval:
-            outcome = standing(change, found, is_paired=is_paired)
             return result(RARE if outcome == UNKNOWN and self._is_excused(name, found) else outcome, figures)
         if self._is_gross(name, found):
             return result(UNKNOWN, f"{figures}, and {counts}")
-        if before >= self._needed and self._has_dwindled(found):
+        if self._has_dwindled(found):
             return result(UNKNOWN, f"has {some(after, 'request')} in the run, and {count(before)} in the base")
-        is_brief = min(before, after) >= self._needed
-        return result(RARE, counts + f" in {some(found.observations, 'period')}" * is_brief)
+        if min(before, after) >= self._needed:
+            counts += f" in {some(found.observations, 'period')}"
+        is_beyond = base is not None and run is not None and change.exceeded(base, run)
+        return result(RARE, f"{figures}, and {counts}" if is_beyond else counts)
+
+    def _gap(self, name: str, found: Estimate) -> str:
+        """Say when only the run lacks a name for long, or return "". Logins end, and rare names pause by chance."""
+        base, run = self._runs.stores
+        if self._change.statistic.is_rate:
+            return ""
+        ours, theirs = parts_of_load(base), parts_of_load(run)
+        silent = [pair for pair in zip(ours, theirs, strict=True) if not any(run.counts_by_second(name, *pair[1]))]
+        if not (silent and any(base.counts_by_second(name, *ours[-1]))):
+            return ""
+        missed = [sum(base.outcomes(name, *part)[:3]) for part, _ in silent]
+        shares = 0.0, min(1.0, sum(missed) / found.sizes[0])
+        if sum(missed) < _LEAST_MISSED or not _has_risen(shares, found.sizes[::-1], len(self._estimates)):
+            return ""
+        return gap_text(self._runs, silent[missed.index(max(missed))][1])
 
     def _is_excused(self, name: str, found: Estimate) -> bool:
         """Whether an undecided name counts as too rare: it shows no difference, and these runs could not settle it."""
@@ -106,27 +131,41 @@ class EachName:
         return max(base, run) >= _GROSS_FACTOR * min(base, run)
 
     def _is_gross(self, name: str, found: Estimate) -> bool:
-        """Whether a name is too suspect to pass as rare.
-
-        For a time, even the quickest request must be beyond the limit, and at several moments, unlike in one stall.
-        """
-        change, store = self._change, self._runs.run.latency
+        """Whether the whole runs put a name too far beyond the limit for it to pass as rare."""
+        change, base, run = self._change, found.base, found.run
+        if base is None or run is None or not change.exceeded(base, run):
+            return False
         if change.statistic.is_ratio:
-            return self._has_doubled(found)
-        if not (change.statistic.is_ordered and change.above and found.base and found.sizes[1]):
+            shares = min(base, run), max(base, run)
+            sizes = found.sizes if change.above else found.sizes[::-1]
+            return self._has_doubled(found) or _has_risen(shares, sizes, self._candidates)
+        if not (change.statistic.is_ordered and change.above and base):
             return False
-        if not change.exceeded(found.base, store.timed(name).min_us / US_PER_S):
-            return False
-        seconds = store.seconds(name)
-        return seconds[-1] - seconds[0] > 1 if self._has_doubled(found) else len(seconds) >= LEAST_SEPARATE
+        limit_s = change.limit(base)
+        if self._has_doubled(found):
+            is_all = self._runs.run.latency.timed(name).min_us > limit_s * US_PER_S
+            seconds = self._slow_seconds(name, limit_s if is_all else max(limit_s, _GROSS_FACTOR * base))
+            if seconds and seconds[-1] - seconds[0] > 1:  # unlike one stall
+                return True
+        return len(self._slow_seconds(name, limit_s, _MOST_REQUESTS)) >= LEAST_SEPARATE
+
+    def _slow_seconds(self, name: str, above_s: float, least_share: float = 0.0) -> list[int]:
+        """Return the run's seconds with longer times, if all are longer, or clearly more than in the base."""
+        above_us, times = above_s * US_PER_S, [store.timed(name) for store in self._runs.stores]
+        sizes = [side.total for side in times]
+        before, after = (side.above(above_us).total / side.total for side in times)
+        if times[1].min_us <= above_us and (after < least_share or not _has_risen((before, after), sizes)):
+            return []
+        return [at_s for at_s, longest_us, _ in self._runs.run.latency.counts_by_second(name) if longest_us > above_us]
 
     def _has_dwindled(self, found: Estimate) -> bool:
         """Whether its share of the requests is clearly smaller in the run, or it has none."""
+        if found.sizes[0] < _LEAST_MISSED:
+            return False
         if not found.sizes[1]:
             return True
         before, after = (size / total for size, total in zip(found.sizes, self._totals, strict=True))
-        sure_z = NormalDist().inv_cdf(1 - FALSE_ALARMS / len(self._estimates))
-        return before - after > sure_z * share_noise(sum(found.sizes) / sum(self._totals), self._totals)
+        return _has_risen((after, before), self._totals[::-1], len(self._estimates))
 
     def _why_too_little(self, uncompared: Sequence[NameOutcome]) -> str:
         for side, (which, total) in enumerate(zip(("base", "run"), self._totals, strict=True)):
@@ -136,6 +175,12 @@ class EachName:
                     f"least {count(self._needed)} requests in each run, in {self._runs.least_observations} periods"
                 )
         return ""
+
+
+def _has_risen(shares: tuple[float, float], sizes: Sequence[int], names: int = 1) -> bool:
+    """Whether the second share of requests exceeds the first by more than chance explains among so many names."""
+    pooled = (shares[0] * sizes[0] + shares[1] * sizes[1]) / sum(sizes)
+    return shares[1] - shares[0] > NormalDist().inv_cdf(1 - FALSE_ALARMS / names) * share_noise(pooled, sizes)
 
 
 def fails_more(base: LatencyStore, run: LatencyStore, name: str) -> bool:

@@ -3,7 +3,7 @@
 import math
 from collections.abc import Callable, Hashable, Sequence
 from dataclasses import dataclass, field
-from functools import partial
+from functools import cache, partial
 from statistics import median
 from typing import Final, NamedTuple
 
@@ -14,6 +14,7 @@ from swarmproof.judge.checks.performance.measuring import metric_figure
 from swarmproof.judge.limit_language.limits import Stretch
 from swarmproof.judge.limit_language.statistics import Statistic
 from swarmproof.records.measurements.distribution import Distribution
+from swarmproof.records.measurements.histogram import Histogram
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.report.changes.detection import SURE_Z
 from swarmproof.report.comparison.betting import END_ERROR, Observations, bounds, rank_weight
@@ -35,6 +36,8 @@ LEAST_PAIRED: Final = 10
 _BAND: Final = np.linspace(-7 / 8, 7 / 8, 8)
 #: A period of a rate needs so many events in both runs together. Fewer would mostly be ties.
 _LEAST_EVENTS: Final = 4
+#: The ratio within periods never stands for a quotient of the whole runs that differs from it by this factor.
+_MOST_DISAGREEMENT: Final = 1.5
 
 
 class _Samples(NamedTuple):
@@ -47,6 +50,8 @@ class _Samples(NamedTuple):
 
 #: Takes the seconds, or None for all, and for how long they had the load.
 type _Reader = Callable[[Stretch | None, float], _Samples]
+#: Returns the times of one name in the seconds [start, end).
+type _Times = Callable[[int | None, int | None], Histogram]
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,6 +92,9 @@ class _Progress:
     pending: Period | None = None
     pending_sizes: tuple[int, int] = (0, 0)
     rows: list[tuple[list[float], list[float], float, float]] = field(default_factory=list)
+    #: The last `_tested`, and the numbers of rows and of names that it is for.
+    tested: tuple[float | None, float, float] = (None, -math.inf, math.inf)
+    tested_for: tuple[int, int] = (0, 0)
 
 
 @dataclass(slots=True)
@@ -108,13 +116,19 @@ class Estimator:
         self.least_observations = LEAST_PAIRED if self.is_paired else LEAST_SEPARATE
         self._following = following or Following()
         self._periods: dict[bool, list[Period]] = {}
+        #: Of the latest request only: the table asks for several of its figures in a row.
+        self._times: dict[tuple[str | None, ...], list[_Times]] = {}
         self._names = len({name for store in self.stores for name in store.viewed.operations()})
         self._metrics = len({info.name for store in self.stores for info in store.metrics.all()})
 
     def of_requests(self, statistic: Statistic, names: Sequence[str | None]) -> Estimate:
         """`names` has the request of each run, or None for all."""
-        readers = [partial(_requests, statistic, *side) for side in zip(self.stores, names, strict=True)]
-        return self._estimate(statistic, readers, tuple(names), self._names)
+        sides, subject = list(zip(self.stores, names, strict=True)), tuple(names)
+        if subject not in self._times:
+            self._times = {subject: [cache(partial(store.timed, name)) for store, name in sides]}
+        sources = zip(sides, self._times[subject], strict=True)
+        readers = [partial(_requests, statistic, *side, read=times) for side, times in sources]
+        return self._estimate(statistic, readers, subject, self._names)
 
     def of_metric(self, statistic: Statistic, names: Sequence[str], *, is_upper_limit: bool) -> Estimate:
         sides = zip(self.stores, names, strict=True)
@@ -135,23 +149,27 @@ class Estimator:
             _observe(statistic, readers, period, progress)
         if (number := len(progress.rows)) < self.least_observations:
             return Estimate(base.figure, run.figure, sizes, None, number)
-        before, after, weights, blurs = map(np.array, zip(*progress.rows, strict=True))
-        observed = Observations(before, after, weights, statistic.is_ratio, blurs[:, np.newaxis])
+        if progress.tested_for != (number, names):
+            progress.tested, progress.tested_for = self._tested(statistic, progress, names), (number, names)
+        typical, low, high = progress.tested
         change = _change(statistic, base.figure, run.figure)
         shown = [change]
-        if self.is_paired and (percent := statistic.percent):
+        if typical is not None:
             # A percentile of the whole run moves with the mixture of quiet and busy seconds, which pairing avoids.
-            change = change if (typical := observed.typical_change()) is None else typical
-            slack = 100 * SURE_Z * share_noise(percent / 100, sizes)
-            near = run.percentiles([max(0, percent - slack), min(100, percent + slack)])
-            least, most = (_change(statistic, base.figure, value) for value in near)
-            shown = [change, min(max(change, least), most)]
-        low, high = bounds(observed, max(1, names), is_paired=self.is_paired, limit=self._following.limit)
+            change = typical if _explains(typical, statistic, base, run) else change
+            shown = [change, typical]
         if statistic.is_ratio:
             high = max(high, change + _unseen_share(max(base.figure, run.figure), min(sizes)))
         # An outage fills too few periods to move the test. So the interval also covers what the whole runs show.
         interval = Interval(change, min(low, *shown), max(high, *shown))
         return Estimate(base.figure, run.figure, sizes, interval, number, number < len(periods))
+
+    def _tested(self, statistic: Statistic, progress: _Progress, names: int) -> tuple[float | None, float, float]:
+        """Return the typical change of a paired percentile, and the ends that the observations allow."""
+        before, after, weights, blurs = map(np.array, zip(*progress.rows, strict=True))
+        observed = Observations(before, after, weights, statistic.is_ratio, blurs[:, np.newaxis])
+        typical = observed.typical_change() if self.is_paired and statistic.percent else None
+        return typical, *bounds(observed, max(1, names), is_paired=self.is_paired, limit=self._following.limit)
 
 
 def of_recoveries(statistic: Statistic, base_s: Sequence[float], run_s: Sequence[float], blur_s: float) -> Estimate:
@@ -212,6 +230,19 @@ def _change(statistic: Statistic, base: float, run: float) -> float:
     return (run - base) / abs(base) if base else math.copysign(math.inf, run)
 
 
+def _explains(change: float, statistic: Statistic, base: _Samples, run: _Samples) -> bool:
+    """Whether this change gives the percentiles of both whole runs, apart from chance. It does not after an outage."""
+    percent, before, after = statistic.percent or 0.0, base.figure or 0.0, run.figure or 0.0
+    less, more = sorted((1 + change, 1 + _change(statistic, before, after)))
+    if more >= _MOST_DISAGREEMENT * less:
+        return False
+    slack = 100 * SURE_Z * share_noise(percent / 100, (base.size, run.size))
+    near = max(0, percent - slack), min(100, percent + slack)
+    of_base = [_change(statistic, value, after) for value in base.percentiles(near)]
+    of_run = [_change(statistic, before, value) for value in run.percentiles(near)]
+    return all(min(ends) <= change <= max(ends) for ends in (of_base, of_run))
+
+
 def _unseen_share(share: float, size: int) -> float:
     """Return the rise that so many requests may miss (Bernstein's bound). Periods without failures only seem equal."""
     surprise = -math.log(END_ERROR)
@@ -219,11 +250,19 @@ def _unseen_share(share: float, size: int) -> float:
 
 
 def _requests(
-    statistic: Statistic, store: LatencyStore, name: str | None, seconds: Stretch | None, loaded_s: float
+    statistic: Statistic,
+    store: LatencyStore,
+    name: str | None,
+    seconds: Stretch | None,
+    loaded_s: float,
+    *,
+    read: _Times,
 ) -> _Samples:
     start, end = seconds or (None, None)
-    times = store.timed(name, start, end)
-    if statistic.is_of_distribution:
+    times = read(start, end)
+    if seconds and statistic.percent:  # a period is compared by the values around the percentile
+        size, figure = times.total, None
+    elif statistic.is_of_distribution:
         size, figure = times.total, statistic.of_times(times) if times.total else None
     else:
         outcomes = counted_outcomes(statistic, store, name, start, end)

@@ -9,6 +9,7 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
+from swarmproof.core.lookups import lookup
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.limit_language.limit_names import (
     find_metric,
@@ -17,6 +18,7 @@ from swarmproof.judge.limit_language.limit_names import (
     names_of_load,
     why_unusable,
 )
+from swarmproof.judge.limit_language.limits import Stretch
 from swarmproof.judge.limit_language.phases import seconds_with_requests
 from swarmproof.judge.limit_language.statistics import Statistic
 from swarmproof.judge.outages.recovery import SECONDS
@@ -158,15 +160,23 @@ def _gap(statistic: Statistic, runs: Estimator, names: Sequence[str | None]) -> 
     """Say when only the run had no responses for long, or return "". A rate shows that by itself."""
 
     def silent(store: LatencyStore, name: str | None) -> list[tuple[int, int]]:
-        parts = equal_parts(*extent_of(statistic, store), _PARTS_WITH_RESPONSES)
-        return [part for part in parts if not any(store.counts_by_second(name, *part))]
+        return [part for part in parts_of_load(store) if not any(store.counts_by_second(name, *part))]
 
     if statistic.is_rate or not all(map(seconds_with_requests, runs.stores)):
         return ""
     before, after = map(silent, runs.stores, names)
-    if len(after) <= len(before):
-        return ""
-    from_s, to_s = (max(0.0, runs.run.elapsed_s(at_s * NS_PER_S)) for at_s in after[0])
+    return gap_text(runs, after[0]) if len(after) > len(before) else ""
+
+
+@lookup
+def parts_of_load(store: LatencyStore) -> list[Stretch]:
+    """Return the parts in each of which a run with requests should have responses."""
+    seconds = seconds_with_requests(store)
+    return equal_parts(seconds[0], seconds[-1] + 1, _PARTS_WITH_RESPONSES)
+
+
+def gap_text(runs: Estimator, silent: Stretch) -> str:
+    from_s, to_s = (max(0.0, runs.run.elapsed_s(at_s * NS_PER_S)) for at_s in silent)
     return f"the run has no responses from {from_s:.0f} s to {to_s:.0f} s"
 
 
