@@ -1,11 +1,12 @@
 """How often `swarmproof compare --fail-if 'p50{*} > +10%'` is right while neighbours take the cores.
 
-    python -m benchmarks.paired [--unchanged 40] [--slower 20] [--seconds 60] [--jobs 2] [--out FOLDER]
+    python -m benchmarks.paired [--pages waiting] [--unchanged 40] [--slower 20] [--seconds 60] [--jobs 2] [--out DIR]
 
-Each round starts two servers that do 1 to 3 ms of CPU work for each of ten names, which have 4% to 20% of the requests.
-In a slower round, one name of the new build, drawn at random, does 25% more work. Each build has 20 of Locust's
-`FastHttpUser`, who think for 0.2 to 0.8 s. Three neighbours each pause for 2 to 14 s, and then spin for 2 to 14 s.
-The machine should have two cores, and be idle otherwise.
+Each round starts two servers with ten names, which have 4% to 20% of the requests. The `waiting` pages wait 10 to 28 ms
+and compute a little, for 60 users. The `computing` pages do 1 to 3 ms of CPU work, for 20 users. In a slower round, one
+name of the new build, drawn at random, does 25% more of both. The users are Locust's `FastHttpUser`, and think for 0.2
+to 0.8 s. Three neighbours each pause for 2 to 14 s, and then spin for 2 to 14 s. The machine should have two cores, and
+be idle otherwise.
 
 The consecutive runs have no load of their own. `compare RUN RUN` gets the base of the job's previous round and the new
 build of this one, and treats them as separate. Each lasted as long as its paired comparison, which is from 20 s to the
@@ -27,6 +28,7 @@ from collections import deque
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from benchmarks.paired.application import KINDS
 from benchmarks.paired.rounds import Case, Round, load_both, neighbours, play, write_locustfile
 from benchmarks.paired.tally import is_right, missed_aims, table
 from benchmarks.parts import ROOT
@@ -36,8 +38,8 @@ from swarmproof.core.exit_codes import EXIT_INTERRUPTED
 class Series:
     """The rounds in a folder."""
 
-    def __init__(self, folder: Path, limit_s: int) -> None:
-        self._folder, self._limit_s = folder, limit_s
+    def __init__(self, folder: Path, limit_s: int, kind: str = "waiting") -> None:
+        self._folder, self._limit_s, self._kind = folder, limit_s, kind
         self._file = folder / "rounds.jsonl"
         self._lock, self._is_stopped = threading.Lock(), False
         folder.mkdir(parents=True, exist_ok=True)
@@ -60,13 +62,13 @@ class Series:
                 self._is_stopped = True
 
     def _work(self, pending: deque[Case], job: int) -> None:
-        before = load_both("", self._folder, f"runs/lead-in-{len(self.rounds)}-{job}", self._limit_s)
+        before = load_both("", self._folder, f"runs/lead-in-{len(self.rounds)}-{job}", self._limit_s, self._kind)
         while True:
             with self._lock:
                 if self._is_stopped or not pending:
                     return
                 case = pending.popleft()
-            one = play(case, before, self._folder, self._limit_s)
+            one = play(case, before, self._folder, self._limit_s, self._kind)
             before = one.paired
             if not self._is_stopped:  # Ctrl-C has also cut the load short
                 self._keep(one)
@@ -93,6 +95,7 @@ def mixed_cases(unchanged: int, slower: int) -> list[Case]:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--pages", choices=KINDS, default="waiting")
     parser.add_argument("--unchanged", type=int, default=40, metavar="ROUNDS")
     parser.add_argument("--slower", type=int, default=20, metavar="ROUNDS")
     parser.add_argument("--seconds", type=int, default=60, help="the time limit of a comparison")
@@ -102,7 +105,8 @@ def main() -> int:
     if min(arguments.jobs, arguments.seconds) < 1 or min(arguments.unchanged, arguments.slower) < 0:
         parser.error("--jobs and --seconds must be at least 1, and the rounds at least 0")
     folder = (arguments.out or ROOT / "build" / "paired" / time.strftime("%Y%m%d-%H%M%S")).absolute()
-    series, cases = Series(folder, arguments.seconds), mixed_cases(arguments.unchanged, arguments.slower)
+    series = Series(folder / arguments.pages, arguments.seconds, arguments.pages)
+    cases = mixed_cases(arguments.unchanged, arguments.slower)
     if others := {one.limit_s for one in series.rounds.values()} - {arguments.seconds}:
         parser.error(f"the rounds in that folder have --seconds {others.pop()}; give the same, or another --out")
     print(f"to resume, add --out {folder}", file=sys.stderr, flush=True)

@@ -1,6 +1,6 @@
 """The application of the benchmark, and the neighbours that disturb it. It uses no code of swarmproof.
 
-    python application.py serve [NAME]      # NAME does 25% more work
+    python application.py serve KIND [NAME] # NAME is 25% slower
     python application.py disturb SEED      # prints when each burst began and ended
 
 Both end when their parent does.
@@ -36,6 +36,21 @@ PAGES: Final = {
     "/checkout": Page(4, 65_000),
 }
 MORE_WORK: Final = 1.25
+
+
+class Kind(NamedTuple):
+    """How the pages spend their time, and the load that two cores can carry beside the neighbours."""
+
+    users: int
+    #: The share of a page's steps that is computed.
+    computed: float
+    #: A page also waits this long for each of its steps, as for a database.
+    wait_s: float
+
+
+KINDS: Final = {"waiting": Kind(60, 0.1, 0.4e-6), "computing": Kind(20, 1.0, 0.0)}
+#: The standard deviation of the logarithm of a wait.
+_SCATTER: Final = 0.2
 #: The range of a neighbour's bursts, and of its pauses.
 BURST_S: Final = (2, 14)
 _PARENT: Final = os.getppid()
@@ -50,7 +65,9 @@ class _Server(ThreadingHTTPServer):
             sys.exit()
 
 
-def serve(slower: str = "") -> None:
+def serve(name: str, slower: str = "") -> None:
+    kind = KINDS[name]
+
     class Handler(BaseHTTPRequestHandler):
         protocol_version = "HTTP/1.1"
         disable_nagle_algorithm = True
@@ -60,8 +77,10 @@ def serve(slower: str = "") -> None:
                 super().handle()
 
         def do_GET(self) -> None:
-            steps = round(PAGES[self.path].steps * (MORE_WORK if self.path == slower else 1))
-            sum(step * step for step in range(steps))
+            steps = PAGES[self.path].steps * (MORE_WORK if self.path == slower else 1)
+            sum(step * step for step in range(round(steps * kind.computed)))
+            if kind.wait_s:
+                time.sleep(steps * kind.wait_s * random.lognormvariate(0, _SCATTER))
             self.send_response(200)
             self.send_header("Content-Length", "0")
             self.end_headers()

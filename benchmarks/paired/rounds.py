@@ -19,7 +19,6 @@ from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RunDirectory
 
 LIMIT: Final = "p50{*} > +10%"
-USERS: Final = 20
 #: One more than the cores for which the benchmark is meant, so that these are sometimes free and sometimes overfull.
 NEIGHBOURS: Final = 3
 #: A command that lasts so much longer than its load hangs.
@@ -115,22 +114,22 @@ def neighbours(folder: Path, seed: int) -> Iterator[None]:
         yield
 
 
-def play(case: Case, before: Answer | None, folder: Path, limit_s: int) -> Round:
+def play(case: Case, before: Answer | None, folder: Path, limit_s: int, kind: str) -> Round:
     """`before` is the paired comparison that has just ended."""
     slower = random.Random(str(case)).choice(list(application.PAGES)) if case.is_slower else ""
-    paired = load_both(slower, folder, f"runs/{case}", limit_s)
+    paired = load_both(slower, folder, f"runs/{case}", limit_s, kind)
     consecutive = None
     if before and before.runs and paired.runs:
         consecutive = _compare([before.runs[0], paired.runs[1]], folder, 0)
     return Round(str(case), slower, limit_s, os.getloadavg()[0], paired, consecutive)
 
 
-def load_both(slower: str, folder: Path, out: str, limit_s: int) -> Answer:
-    serve = application.__file__, "serve"
+def load_both(slower: str, folder: Path, out: str, limit_s: int, kind: str) -> Answer:
+    serve = application.__file__, "serve", kind
     with Server("the base", command=serve) as base, Server("the new build", command=(*serve, slower)) as new:
         base_url, new_url = (f"http://127.0.0.1:{server.address[1]}" for server in (base, new))
         seed = random.Random(out).randrange(2**31)
-        load = f"-u {USERS} -t {limit_s}s --seed {seed} --out {out}"
+        load = f"-u {application.KINDS[kind].users} -t {limit_s}s --seed {seed} --out {out}"
         return _compare(["locustfile.py", "--base", base_url, "--host", new_url, *load.split()], folder, limit_s)
 
 
