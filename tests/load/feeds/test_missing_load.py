@@ -62,7 +62,10 @@ def test_capacity_does_not_take_the_feed_for_the_limit_of_the_server(tmp_path: P
     steps = json.loads(result.stdout)["steps"]
     beyond = [step for step in steps if step["users"] > 2 * ACCOUNTS]
     assert beyond, result.console
-    assert all(step["outcome"] == "unknown" and "accounts.csv" in step["reason"] for step in beyond), beyond
+    assert {step["outcome"] for step in beyond} == {"unknown"}, beyond
+    runs = [step["run"] for step in steps]
+    alone = [step for step in beyond if runs.count(step["run"]) == 1]
+    assert all("accounts.csv" in step["reason"] for step in alone or beyond), beyond
 
 
 @pytest.mark.parametrize("workers", [0, 2])

@@ -11,6 +11,7 @@ from types import SimpleNamespace
 
 from swarmproof.records.measurements.evidence import USERS_PAST_ON_START, USERS_STARTED
 from swarmproof.records.measurements.latency import OK, LatencyRecorder, LatencyStore
+from swarmproof.records.measurements.load_account import ClassAccount
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.contents import Contents
 from swarmproof.supervisor.search.capacity import stepper
@@ -36,6 +37,8 @@ class System:
     #: A run is INVALID if its load was ever higher, or ends when it is.
     invalid_above: float = math.inf
     ends_above: float = math.inf
+    #: Further users end at once.
+    sessions: int = 10**6
     seed: int = 1
 
 
@@ -64,6 +67,8 @@ class SimulatedLoad:
         self.known_s = (self.known_s or self.start_s) + 1
         self._play(self.known_s)
         self.contents.latency.add(self._recorder.take())
+        account = self.contents.latency.evidence.load.classes.setdefault("Visitor", ClassAccount())
+        account.running[math.floor(self.known_s)] = len(self._running)
         return math.floor(self.known_s)
 
     def change(self, level, users):
@@ -77,6 +82,7 @@ class SimulatedLoad:
     def end(self):
         is_invalid = max(level for _, level in self.changes) > self._system.invalid_above
         self.trial.wall_s = self._now_s - self.start_s + OVERHEAD_S
+        self.contents.latency.end_ns = round(self._now_s * 1e9)
         self.trial.result = SimpleNamespace(
             exit_code=int(is_invalid), reason="a write was lost", summary="", observations=(), checks={}
         )
@@ -96,7 +102,7 @@ class SimulatedLoad:
 
     def _set_users(self, users):
         del self._running[users:]
-        while len(self._running) < users:
+        while len(self._running) < min(users, self._system.sessions):
             self._running.append(user := object())
             self._activity[USERS_STARTED][int(self._now_s)] += 1
             self.logins += 1
@@ -136,8 +142,8 @@ class SimulatedLoad:
             )
 
 
-def search(base, monkeypatch, system, threshold, by):
-    """Return the result's JSON, the finder and its loads."""
+def simulate(base, monkeypatch, system, threshold, by):
+    """Return a series, its finder, and the loads by their numbers."""
     loads = {}
 
     def start(*arguments, **named):
@@ -150,7 +156,12 @@ def search(base, monkeypatch, system, threshold, by):
     monkeypatch.setattr(SeriesTrial, "reservations", [])
     goal = read_goal(base, CapacityOptions([threshold], [], by, None, None, 5000, "1s", "4s"))
     series = RunSeries("capacity", base, SeriesSettings(base.folder / "runs", quiet=True))
-    finder = CapacityFinder(series, goal)
+    return series, CapacityFinder(series, goal), loads
+
+
+def search(*arguments):
+    """Return the result's JSON, the finder and its loads."""
+    series, finder, loads = simulate(*arguments)
     finder.search()
     series.ending = "finished"
     summary = CapacityResult(finder, series).summary()

@@ -52,7 +52,7 @@ def test_the_capacity_of_a_queue_is_found_and_drawn(tmp_path):
         page = browser.page()
         page.goto(Path(result["directory"], "summary.html").as_uri())
         assert [page.locator(f"svg {one}").count() for one in (".limit", ".capacity")] == [1, 1]
-        assert page.locator("svg circle").count() == len(result["steps"])
+        assert page.locator("svg circle").count() == sum(step["purpose"] != "drain" for step in result["steps"])
         assert (too_faint(page), browser.complaints) == ([], [])
 
 

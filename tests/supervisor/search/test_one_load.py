@@ -2,24 +2,28 @@
 
 import json
 from collections import Counter
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
 
 from benchmarks.capacity import Case, true_users
+from swarmproof.faults.schedule import parse_fault
 from swarmproof.judge.limit_language.limits import read_limit
 from swarmproof.records.measurements.evidence import USERS_PAST_ON_START, USERS_STARTED
 from swarmproof.supervisor.plan.overrides import Overrides
 from swarmproof.supervisor.search.capacity.finder import CapacityFinder
-from swarmproof.supervisor.search.capacity.goal import Goal
+from swarmproof.supervisor.search.capacity.goal import FAULT_AT_S, Goal
 from swarmproof.supervisor.search.capacity.joining import FIRST_BATCH, UserJoining
+from swarmproof.supervisor.search.capacity.loads import LevelStage
 from swarmproof.supervisor.search.capacity.results import CapacityResult
 from swarmproof.supervisor.search.capacity.step import CapacityStep, contents_of
+from swarmproof.supervisor.search.capacity.stepper import LoadStepper
 from swarmproof.supervisor.search.capacity.window import Breach
 from swarmproof.supervisor.search.series import RunSeries, SeriesSettings
 from swarmproof.supervisor.search.trial import SeriesTrial
 from swarmproof.supervisor.search.variants import BasePlan
-from tests.supervisor.search.simulated_load import System, search
+from tests.supervisor.search.simulated_load import System, search, simulate
 from tests.supervisor.search.truth.runs import VISITOR, log_of, open_search, write_plan
 from tests.support.real_runs import real_run
 
@@ -31,7 +35,7 @@ class Logins:
 
     def __init__(self, logins_per_s):
         self.level = self.users = self.most_starting = 1
-        self.known_s, self.changes, self.added, self._logins_per_s = 100.0, [(100.0, 1)], [], logins_per_s
+        self.known_s, self.changes, self.added, self.logins_per_s = 100.0, [(100.0, 1)], [], logins_per_s
         self.activity = {USERS_STARTED: Counter({0: 1}), USERS_PAST_ON_START: Counter({0: 1})}
         self.contents = SimpleNamespace(latency=SimpleNamespace(evidence=self))
 
@@ -49,7 +53,7 @@ class Logins:
         self.known_s += 1
         assert self.known_s < 1000
         self.activity[USERS_STARTED][0] = self.users
-        self.activity[USERS_PAST_ON_START][0] += min(self.starting, self._logins_per_s)
+        self.activity[USERS_PAST_ON_START][0] += min(self.starting, self.logins_per_s)
         return int(self.known_s)
 
 
@@ -73,6 +77,16 @@ def test_users_who_think_alike_are_spread_over_their_think_time():
 def test_users_who_work_in_on_start_do_not_hold_up_the_search():
     load = Logins(0)
     assert UserJoining(load, USERS).reach(500, 500).at_s < 160
+
+
+def test_logins_that_hung_once_are_waited_for_again():
+    load = Logins(0)
+    joining = UserJoining(load, USERS)
+    joining.reach(5, 5)
+    load.logins_per_s = 4
+    load.advance()
+    load.logins_per_s, began_s = 0, load.known_s
+    assert joining.reach(9, 9).at_s > began_s + 30
 
 
 def test_no_more_users_join_a_system_that_is_already_overloaded():
@@ -108,6 +122,60 @@ def test_separate_runs_find_the_load_that_spoils_a_run(base, monkeypatch, flaw, 
     assert (result["exit_code"], result["confirmed"]) == (exit_code, True)
     assert 38 < result["capacity_per_s"] <= 50
     assert not any(step.passed for step in finder.steps if step.trial.exit_code or step.level > 50)
+
+
+@pytest.mark.parametrize("by", ["users", "rate"])
+def test_a_repeated_step_has_its_own_seconds(base, monkeypatch, by):
+    _, finder, _ = simulate(base, monkeypatch, System(100, think_s=0.2), "p95 < 1s", by)
+    with finder.one_load():
+        first, second = (finder.bracket.measure(10, False) for _ in range(2))
+    assert first.trial is second.trial
+    assert first.seconds[1] <= second.begin_s < second.seconds[0]
+
+
+@pytest.mark.parametrize(("by", "level"), [("users", 4), ("rate", 20)])
+def test_a_step_at_the_light_load_is_measured_after_its_fault(base, monkeypatch, by, level):
+    series, finder, _ = simulate(base, monkeypatch, System(100, think_s=0.2), "p95 < 1s", by)
+    goal = replace(finder.goal, faults=(parse_fault("pause app @1s for 9s"),))
+    stepper = LoadStepper(series, goal, [], "step", LevelStage(level, 10))
+    stepper.start(4, level)
+    step = stepper.measure(level, 4, "search", 0, is_ascending=False)
+    assert step.seconds[0] >= stepper.load.start_s + FAULT_AT_S + 10
+
+
+def test_a_step_whose_users_have_ended_gets_its_own_run(base, monkeypatch):
+    _, finder, _ = simulate(base, monkeypatch, System(100, think_s=0.5, sessions=8), "p95 < 1s", "users")
+    with finder.one_load():
+        for level in (8, 16):
+            finder.bracket.measure(level, False)
+    assert [(step.level, step.trial.number) for step in finder.steps] == [(8, 1), (16, 1), (16, 2)]
+    assert [step.outcome for step in finder.steps[:2]] == ["passed", "unknown"]
+
+
+def test_a_run_that_ends_while_its_users_join_blames_its_only_step(base, monkeypatch):
+    system = System(100, think_s=0.5, invalid_above=10, ends_above=10)
+    _, finder, _ = simulate(base, monkeypatch, system, "p95 < 1s", "users")
+    step = finder.bracket.measure(100, False)
+    assert (step.outcome, step.to_json()["broken"]) == ("failed", ["correctness"])
+
+
+def test_a_step_that_is_cut_short_has_no_requests_of_earlier_ones(base, monkeypatch):
+    _, finder, _ = simulate(base, monkeypatch, System(100, think_s=0.5, ends_above=10), "p95 < 1s", "users")
+    with finder.one_load():
+        for level in (8, 100):
+            finder.bracket.measure(level, False)
+    assert (finder.steps[1].is_cut, finder.steps[1].timed) == (True, 0)
+
+
+def test_neither_a_drain_nor_a_revoked_pass_decides_the_result(base, tmp_path):
+    series = RunSeries("capacity", base, SeriesSettings(tmp_path, quiet=True))
+    finder, trial = CapacityFinder(series, Goal(USERS.limits)), SeriesTrial(1, "steps", 0, tmp_path)
+    revoked = CapacityStep(20, 5, "search", trial, doubt="its run is UNKNOWN")
+    failed = CapacityStep(80, 5, "search", trial, [Breach("p95 < 1s", "p95 is 2 s")])
+    finder.steps += [revoked, failed, CapacityStep(50, 5, "drain", trial, throughput_per_s=50)]
+    finder.bracket.passing, finder.bracket.failing, series.ending = revoked, failed, "finished"
+    summary = CapacityResult(finder, series).summary()
+    assert (summary.data["capacity_per_s"], summary.exit_code) == (None, 2)
 
 
 @pytest.mark.parametrize("noisy", [None, 80, 104])

@@ -57,7 +57,7 @@ def latency_chart(
     line = " ".join(f"{x_of(step.throughput_per_s):.1f},{y_of(time_s):.1f}" for step, time_s in points)
     parts.append(element("polyline", "b", points=line))
     for step, time_s in points:
-        title = element("title", None, f"{step.trial.label}: {duration(time_s * 1e6)}, {step.outcome}")
+        title = element("title", None, f"{step.label}: {duration(time_s * 1e6)}, {step.outcome}")
         parts.append(element("circle", step.colour, title, cx=x_of(step.throughput_per_s), cy=y_of(time_s), r=5))
     return svg("plain", "Latency against throughput", _WIDTH, _HEIGHT, *parts)
 

@@ -159,12 +159,14 @@ class CapacityFinder:
             stepper = self._load_for(purpose, level, users)
             is_ascending = self.bracket.failing is None and purpose == SEARCH
             step = stepper.measure(level, users, purpose, self._cycle_s(), is_ascending=is_ascending)
-            is_dead = len(self.steps) == 1 and step.fail_ratio == 1
-            self._finish(step, ends_load=is_dead or step.lacks_rows)
-            if is_dead and step.failure:
+            is_first, is_shared = len(self.steps) == 1, bool(stepper.steps[1:])
+            if is_shared and step.lacks_users:  # the verdict of a longer load may not notice that
+                step.doubt = step.doubt or "over a tenth of its users had ended"
+            self._finish(step, ends_load=(is_first and step.fail_ratio == 1) or step.lacks_rows or step.lacks_users)
+            if is_first and step.fail_ratio == 1 and step.failure:
                 raise TargetError(f"no request succeeded at {level_text(self.goal, level)}: {step.failure}")
-            if stepper.steps[1:] and (step.lacks_rows or (step.is_cut and step.doubt)):
-                self._shares_load = False  # each run has all rows of the feeds
+            if is_shared and (step.lacks_rows or step.lacks_users or (step.is_cut and step.doubt)):
+                self._shares_load = False  # each run has new users, and all rows of the feeds
                 step.doubt = step.doubt or "the earlier steps may have used up its rows"
             elif not step.has_stalled or any(earlier.has_stalled for earlier in self.steps[-2:-1]):
                 return step

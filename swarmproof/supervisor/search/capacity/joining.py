@@ -32,6 +32,8 @@ class UserJoining:
         #: The users that are expected in the records, and those that stay in `on_start`.
         self._expected, self._staying = 0 if goal.shares else load.users, 0
         self._joined_users, self._joining_s = 0, 0.0
+        #: Users that are stopped leave `on_start` too.
+        self._has_stopped_some = False
 
     @property
     def users_per_s(self) -> float:
@@ -39,19 +41,22 @@ class UserJoining:
         return max(self._joined_users, 1) / max(self._joining_s, 1.0)
 
     def reach(self, level: float, users: int, spread_s: float = 0.0, stop: Callable[[], bool] = bool) -> Joined:
-        """Return once all users are at their tasks. In a closed load, `level` equals `users`.
+        """Return once all users are at their tasks, even if the level stays. In a closed load, it equals `users`.
 
         New users are spread over at least `spread_s`, or users who think alike would send in waves. After a long
         rise, `stop` is asked whether to add no more. Errors: LoadEnded, OutOfTime.
         """
         load = self._load
-        if not load.changes:
+        if is_new := not load.changes:
             load.advance()
         users = max(users, load.users) if self._goal.by_rate else users  # spare ones do not change a rate
         first, began_s, at_s = load.users, load.known_s, load.changes[-1][0]
         most_at_once = math.ceil((users - first) / max(spread_s, 1.0))
         ordered_s, progress_s, starting = at_s, began_s, self._starting(at_s)
         may_add = bool(self._goal.shares) and level > load.level  # a `Load` adds users as its arrivals need them
+        self._has_stopped_some = users < first
+        if not is_new and (level, users) == (load.level, first):
+            at_s = load.change(level, users)  # the earlier seconds and arrivals are those of another step
         while True:
             if users < load.users or self._goal.shares:
                 asked = users
@@ -89,5 +94,7 @@ class UserJoining:
         started, past = activity[USERS_STARTED].total(), activity[USERS_PAST_ON_START].total()
         if self._load.known_s > ordered_s + _NOTICED_WITHIN_S or started > self._expected:
             self._expected = started
+        if started - past < self._staying and not self._has_stopped_some:  # they were only slow
+            self._staying, self._patience_s = 0, _PATIENCE_S
         self._staying = min(self._staying, started - past)
         return self._expected - past - self._staying

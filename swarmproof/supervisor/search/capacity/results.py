@@ -39,10 +39,12 @@ class CapacityResult:
     def __init__(self, finder: CapacityFinder, series: RunSeries) -> None:
         self._finder, self._series, self._goal = finder, series, finder.goal
         self._passing, self._failing = finder.bracket.passing, finder.bracket.failing
+        #: A drain is too short to show that a load can be carried.
+        self._measured = [step for step in finder.steps if step.purpose != DRAIN]
         has_passed = self._passing is not None and self._passing.passed  # the end of its run can take that away
         if not has_passed:
             highest = self._failing.level if self._failing else math.inf
-            below = (step for step in finder.steps if step.passed and step.level < highest)
+            below = (step for step in self._measured if step.passed and step.level < highest)
             self._passing = max(below, key=lambda step: step.level, default=None)
         self._is_confirmed = finder.bracket.is_confirmed and has_passed
         #: No step above it has shown a limit of the system.
@@ -52,7 +54,7 @@ class CapacityResult:
         goal, series, steps = self._goal, self._series, self._finder.steps
         bounds, breach = self._bounds(), self._first_breach()
         metric = goal.latency_limit.left if goal.latency_limit else "p99"
-        chart = latency_chart([step for step in steps if step.purpose != DRAIN], goal.latency_limit, bounds, goal.unit)
+        chart = latency_chart(self._measured, goal.latency_limit, bounds, goal.unit)
         invalid = [trial for trial in series.trials if trial.exit_code == EXIT_INVALID]
         facts = [
             *(("INVALID", f"run {trial.number:03}, {trial.label}: {trial.reason}") for trial in invalid[:1]),
@@ -117,12 +119,15 @@ class CapacityResult:
     def _exit_code(self) -> int:
         if self._is_confirmed:
             return EXIT_VALID
-        is_hopeless = self._series.ending == "finished" and self._passing is None and not self._at_least
-        return EXIT_THRESHOLD if is_hopeless else EXIT_UNKNOWN
+        if self._series.ending != "finished" or self._passing or self._failing is None or self._at_least:
+            return EXIT_UNKNOWN
+        # A lower load may have lost its pass only to the verdict of its run.
+        has_open_level = any(step.doubt and step.level < self._failing.level for step in self._measured)
+        return EXIT_UNKNOWN if has_open_level else EXIT_THRESHOLD
 
     def _noisy_steps(self) -> list[CapacityStep]:
         """Return the passes at the loads that also failed, the lowest first."""
-        steps = [step for step in self._finder.steps if step.purpose != DRAIN]
+        steps = self._measured
         failed = {step.level for step in steps if step.outcome == "failed"}
         return sorted((step for step in steps if step.passed and step.level in failed), key=lambda step: step.level)
 

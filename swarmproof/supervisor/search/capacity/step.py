@@ -10,6 +10,7 @@ from typing import Any, Final
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_UNKNOWN
 from swarmproof.core.lookups import reading_once
 from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.checks.delivery.deviations import MAX_MISSING_SHARE
 from swarmproof.judge.checks.delivery.empty_feeds import empty_feeds
 from swarmproof.judge.checks.delivery.lag import MAX_THROTTLED_SHARE, was_bottleneck
 from swarmproof.judge.checks.delivery.late_waking import lost_tasks
@@ -96,6 +97,8 @@ class CapacityStep:
     waiting: WaitingPlace | None = None
     #: Whether a feed had no row for some users, so that further ones would get none either.
     lacks_rows: bool = False
+    #: Whether its outcome may be due to users of a closed load that had ended.
+    lacks_users: bool = False
     #: How many of its measured requests have a response time.
     timed: int = 0
     #: The time within which the quickest tenth of them ended.
@@ -175,7 +178,16 @@ def read_step_so_far(
     if step.generator and step.breaches:
         step.doubt = f"the load generator {step.generator}"
     _read_outcome(step, limits, counted)
+    if not goal.by_rate and all(breach.limit == SHORTFALL for breach in step.breaches):
+        step.lacks_users = _lacks_users(window, step.level)
     return step
+
+
+def _lacks_users(window: MeasuredWindow, users: float) -> bool:
+    """Locust replaces users that have ended only while their number changes. A worker's last count may be late."""
+    accounts = window.store.evidence.load.classes.values()
+    running = (sum(account.running[at_s] for account in accounts) for at_s in range(window.start, window.end))
+    return bool(accounts) and max(running, default=users) < (1 - MAX_MISSING_SHARE) * users
 
 
 @reading_once()
@@ -190,7 +202,7 @@ def read_step(
 ) -> None:
     """Read a step again from its finished run. That may take a pass away, but gives none.
 
-    `is_last`: the load ended at this step's level. `is_alone`: it had no other step.
+    `is_last`: the load ended at this step's level, or on its way there. `is_alone`: it had no other step.
     """
     if contents is None:
         step.doubt = step.trial.error or "its run has no verdict"

@@ -41,6 +41,7 @@ CONFIRMING_HOLDS: Final = 3
 MAX_STRETCH_S: Final = 30.0
 #: The folder of a run that has a plan for each of its steps.
 STEPS: Final = "steps"
+_CUT: Final = "the load ended before the step did"
 
 
 def needed_s(step: CapacityStep, *, is_ascending: bool = False) -> float:
@@ -68,7 +69,6 @@ class LoadStepper:
         self._series, self._goal, self._all = series, goal, steps
         self._label, self._lead_in = label, first
         self.steps: list[CapacityStep] = []
-        self.has_ended = False
 
     def start(self, users: int, highest: float) -> None:
         level = self._lead_in.level if self._goal.by_rate else min(self._lead_in.level, FIRST_BATCH)
@@ -83,7 +83,7 @@ class LoadStepper:
         """
         goal, load, last = self._goal, self.load, next(reversed(self.steps), None)
         hold_s = math.ceil(max(goal.hold_s, min(2 * cycle_s, MAX_STRETCH_S)))
-        step = CapacityStep(level, users, purpose, load.trial)
+        step = self._new_step(level, users, purpose)
         try:
             if purpose == CONFIRM and last and last.passed and (last.level, load.level) == (level, level):
                 step = replace(step, users=load.users, begin_s=last.begin_s, seconds=last.seconds)
@@ -97,14 +97,13 @@ class LoadStepper:
             hold_s *= CONFIRMING_HOLDS if purpose == CONFIRM else 1
             step = self._hold(step, hold_s, is_ascending=is_ascending and not goal.by_rate)
         except LoadEnded:
-            self.has_ended = step.is_cut = True
-            step.doubt = "the load ended before the step did"
+            step.is_cut, step.doubt = True, _CUT
         return self._add(step)
 
     def drain(self, level: float, users: int, capacity_per_s: float, within_s: float) -> CapacityStep:
         """Hold a light load until it meets the limits again. The step has the last seconds of that."""
         load, length = self.load, period_s(capacity_per_s)
-        step = CapacityStep(level, users, DRAIN, load.trial)
+        step = self._new_step(level, users, DRAIN)
         try:
             self._await_faults()
             step.begin_s, step.users = self._joining.reach(level, users).at_s, load.users
@@ -116,8 +115,7 @@ class LoadStepper:
                     break
             step = self._read(step, end - math.ceil(self._goal.hold_s) if calm_s is None else calm_s, end)
         except LoadEnded:
-            self.has_ended = step.is_cut = True
-            step.doubt = "the load ended before the step did"
+            step.is_cut, step.doubt = True, _CUT
         return self._add(step)
 
     def overload(self, overload: LevelStage, after: LevelStage, users: int, capacity_per_s: float) -> OverloadRecovery:
@@ -129,7 +127,6 @@ class LoadStepper:
             ended_s = self._joining.reach(after.level, users if goal.by_rate else int(after.level)).at_s
             end = self._await(math.ceil(ended_s) + after.duration_s)
         except LoadEnded:
-            self.has_ended = True
             return OverloadRecovery(load.trial, overload, after, None, reason="the run ended early")
         found = judge(load.contents.latency, goal, (overload, after), (ended_s, end), capacity_per_s)
         watched = self._read(CapacityStep(after.level, load.users, DRAIN, load.trial), math.ceil(ended_s), end)
@@ -139,7 +136,6 @@ class LoadStepper:
 
     def end(self) -> None:
         """End the load, and read its steps again. Errors: HarnessError, PlanError."""
-        self.has_ended = True
         try:
             self.load.end()
         except BaseException:
@@ -148,14 +144,19 @@ class LoadStepper:
         trial = self.load.trial
         contents = None if trial.result is None else contents_of(trial)
         for step in self.steps:
-            is_last = step is self.steps[-1] and step.level == self.load.level
+            was_rising = step.is_cut and step.level > self.load.level
+            is_last = step is self.steps[-1] and (step.level == self.load.level or was_rising)
             earlier = self._all[: next(place for place, one in enumerate(self._all) if one is step)]
             read_step(step, self._goal, contents, earlier, is_last=is_last, is_alone=is_last and not self.steps[1:])
 
     def abandon(self, cause: BaseException) -> None:
-        self.has_ended = True
         self._leave_unproven()
         self.load.abandon(cause)
+
+    def _new_step(self, level: float, users: int, purpose: str) -> CapacityStep:
+        """If the load ends before it is measured, it has the seconds from now on."""
+        now = math.ceil(self.load.known_s)
+        return CapacityStep(level, users, purpose, self.load.trial, begin_s=now, seconds=(now, now))
 
     def _leave_unproven(self) -> None:
         trial = self.load.trial

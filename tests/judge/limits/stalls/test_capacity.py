@@ -21,7 +21,7 @@ class Visitor(FastHttpUser):
     @task
     def visit(self):
         self.client.get("/")
-        if next(visits) == 50 and not marker.exists():
+        if next(visits) == 65 and not marker.exists():
             marker.touch()
             subprocess.Popen(["sh", "-c", "kill -STOP $0; sleep 1; kill -CONT $0", str(os.getpid())])
 """
