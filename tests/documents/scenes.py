@@ -599,6 +599,7 @@ ELSEWHERE = {
     "python -m benchmarks.master --workers 1000": "two minutes; shorter: tests/benchmarks/test_budgets.py",
     "python -m tests.report.hops.truth": "minutes; tests/report/hops/truth/test_logs.py has its cases",
     "python -m benchmarks.paired --jobs 2": "half an hour; shorter: tests/benchmarks/test_budgets.py",
+    "python -m benchmarks.paired --jobs 2 --pages computing --unchanged 8 --slower 4": "ten minutes; as above",
     "python -m benchmarks.recovery --runs 20": "a quarter of an hour on a quiet machine",
     "python -m benchmarks.main_job ../released": "needs another checkout; shorter: tests/benchmarks/test_budgets.py",
     "make demo": "half a minute: tests/end_to_end/test_demo.py::"
