@@ -85,7 +85,7 @@ def bounds(observed: Observations, names: int, *, is_paired: bool, limit: float 
         if limit is not None:
             place = int(np.searchsorted(changes, sign * limit))
             changes = changes[max(0, place - 1) : place + 2]
-        rejected = bisect_left(range(len(changes)), True, key=lambda place: wealth(changes[place]) < 1 / END_ERROR)
+        rejected = bisect_left(range(len(changes)), True, key=lambda at: wealth(float(changes[at])) < 1 / END_ERROR)
         found = float(changes[rejected - 1]) if rejected else -math.inf
         return sign * found if found <= 0 or wealth(0.0) >= names / FALSE_ALARMS else 0.0
 
@@ -111,7 +111,7 @@ def _wealth(observed: Observations, change: float, sign: int, *, is_paired: bool
     if is_paired:
         return float(wealth.max())
     # Without a common time, any order of the two runs' periods is as likely as any other.
-    is_separated = figures.min() > limits.max()
+    is_separated = bool(figures.min() > limits.max())
     return (1 - _ON_SEPARATION) * float(wealth[-1]) + _ON_SEPARATION * is_separated * math.comb(2 * len(run), len(run))
 
 

@@ -62,7 +62,8 @@ class StepLimits:
     @cached_property
     def empty(self) -> list[EmptyArrivals]:
         """The classes whose tasks sent nothing. The result is a rate of all, whichever the limits name."""
-        return list(empty_arrivals(self.contents.latency, self.contents.info, self.period and self.period.seconds))
+        seconds = self.period.seconds if self.period else None
+        return list(empty_arrivals(self.contents.latency, self.contents.info, seconds))
 
     @cached_property
     def _limits(self) -> list[Limit]:

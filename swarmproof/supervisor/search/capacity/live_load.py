@@ -86,7 +86,7 @@ class LiveLoad:
             progress=[*self._contents.progress, *lines],
             faults=read_faults_and_spikes(self._run) if self._goal.faults else [],
         )
-        self.known_s = lines[-1]["at_ns"] / NS_PER_S - self._lag_s
+        self.known_s = int(lines[-1]["at_ns"]) / NS_PER_S - self._lag_s
         return math.floor(self.known_s)
 
     def change(self, level: float, users: int) -> float:

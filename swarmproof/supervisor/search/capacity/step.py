@@ -234,7 +234,8 @@ def _read_window(
     """Fill in the figures, breaches and doubts. Return the limits, and the breaches that the figures alone show."""
     store, seconds = window.store, (window.start, window.end)
     begin_s = store.span().begin_s
-    period = StagePeriod(0, (), Step(*(at_s - begin_s for at_s in seconds), step.level, step.level), begin_s, seconds)
+    held = Step(window.start - begin_s, window.end - begin_s, step.level, step.level)
+    period = StagePeriod(0, (), held, begin_s, seconds)
     limits = StepLimits(goal, window, contents, period if window.end > window.start else None)
     _read_figures(step, goal, window, earlier)
     offered_per_s = step.level if goal.by_rate else None

@@ -37,7 +37,8 @@ class Side:
         self.run = RunDirectory(folder / build.label)
         self.run.prepare()
         base = build.base
-        request = {"plan": build.source, "options": {**build.options, "only_summary": True}, "launch": base.launch}
+        options = {**build.options, "only_summary": True}
+        request: dict[str, Any] = {"plan": build.source, "options": options, "launch": base.launch}
         request |= {"directory": str(self.run.path), "name": base.name, "file": base.file and str(base.file)}
         self.child = ChildRun(request, variables)
         #: Where the load goes, without secrets; "" until Locust has said so.
