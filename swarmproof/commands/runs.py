@@ -5,15 +5,17 @@ import os
 from collections.abc import Sequence
 from pathlib import Path
 
+from swarmproof.core.exit_codes import EXIT_UNKNOWN
 from swarmproof.records.exports import write_exports
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError, write_atomically
 from swarmproof.records.storage.replacing import replacing, write_output
 from swarmproof.report import print_report
+from swarmproof.report.comparison.advice import next_steps
 from swarmproof.report.comparison.comparing import compare
 from swarmproof.report.comparison.gate import judge_runs, read_change
 from swarmproof.report.comparison.periods import Timing
 from swarmproof.report.comparison.several_html import comparison_page, trend_page
-from swarmproof.report.comparison.several_text import comparison_lines, gate_lines, trend_lines
+from swarmproof.report.comparison.several_text import comparison_lines, gate_lines, trend_lines, wrapped_lines
 from swarmproof.report.comparison.trend_of_runs import trend_of
 from swarmproof.report.contents import read_contents
 from swarmproof.report.markdown import comparison_markdown, run_markdown, write_markdown
@@ -103,8 +105,10 @@ def compare_runs(
     a, b = (read_contents(RunDirectory.open(path)) for path in (first, second))
     found = compare(a, b)
     outcomes, code = judge_runs(changes, a, b)
+    steps = list(next_steps(changes, outcomes, a, b)) if code == EXIT_UNKNOWN else []
     if as_json:
-        gate = {"fail_if": [one.to_json() for one in outcomes]} if outcomes else {}
+        gate: dict[str, object] = {"fail_if": [one.to_json() for one in outcomes]} if outcomes else {}
+        gate |= {"next": steps} if steps else {}
         printer.write(json.dumps(found.to_json() | gate, indent=2) + "\n")
     else:
         for line in comparison_lines(found):
@@ -112,6 +116,8 @@ def compare_runs(
         for one in outcomes:
             for line in gate_lines(one, with_passed=found.timing is not Timing.SEPARATE):
                 printer.result(line)
+        for line in (line for step in steps for line in wrapped_lines("next", step)):
+            printer.result(line)
     if markdown is not None:
         _write(markdown, comparison_markdown(found, outcomes), "--markdown")
     if html is not None:

@@ -49,14 +49,41 @@ class Change:
     def exceeded(self, base: float, measured: float) -> bool:
         return measured > self.limit(base) if self.above else measured < self.limit(base)
 
+    def is_suspected(self, found: NameOutcome) -> bool:
+        """Whether the whole runs or the paired change put a name beyond the limit, clearly or not."""
+        paired = found.interval.paired if found.interval else None
+        if paired is not None and (paired > self.by if self.above else paired < self.by):
+            return True
+        return found.base is not None and found.run is not None and self.exceeded(found.base, found.run)
+
 
 @dataclass(frozen=True, slots=True)
 class Interval:
     """A measured change and its ends, in the unit of `Change.by`. Each may be infinite."""
 
+    #: Between the figures of the whole runs.
     change: float
     low: float
     high: float
+    #: For a percentile of paired runs: the median change within the same period. The interval always includes it.
+    paired: float | None = None
+
+    @property
+    def is_widened(self) -> bool:
+        """Whether an end was moved out to the change of the whole runs."""
+        return bool(self.change) and self.change in (self.low, self.high)
+
+
+@dataclass(frozen=True, slots=True)
+class Shortage:
+    """A figure that more requests could decide: it needs about `factor` times its `count`, which may be infinite."""
+
+    #: The request name, or "" for the subject of the limit.
+    name: str
+    count: int
+    factor: float
+    #: Whether its noise is not known yet, so that it may need much more.
+    is_least: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,6 +113,8 @@ class Outcome:
     #: For `*`, all names. For a limit without a name, those that got clearly worse.
     names: tuple[NameOutcome, ...] = ()
     interval: Interval | None = None
+    #: The greatest, if the outcome is UNKNOWN for lack of data.
+    shortage: Shortage | None = None
 
     @property
     def label(self) -> str:
@@ -100,7 +129,7 @@ def _json_object(fields: list[tuple[str, Any]]) -> dict[str, Any]:
     return {
         key: None if value in (math.inf, -math.inf) else value
         for key, value in fields
-        if key != "is_awaited" and (value or key not in ("names", "interval"))
+        if key not in ("is_awaited", "shortage") and (value or key not in ("names", "interval"))
     }
 
 

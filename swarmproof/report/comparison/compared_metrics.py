@@ -26,6 +26,7 @@ class Figure:
     says: str
     low: float | None = None
     high: float | None = None
+    paired: float | None = None
 
 
 @dataclass(slots=True)
@@ -79,4 +80,4 @@ def metric_rows(pairs: Sequence[MetricPair]) -> Iterator[list[str]]:
         for one in pair.figures:
             both = (shown(value, is_time=pair.is_time) for value in (one.a, one.b))
             ratio = "–" if one.ratio is None else f"{one.ratio:.2f} x"
-            yield ["", one.name, *both, ratio, with_ends(one.says, one.low, one.high)]
+            yield ["", one.name, *both, ratio, with_ends(one.says, one.low, one.high, one.paired)]

@@ -32,8 +32,8 @@ _SETUP_WORDS: Final = {"plan": "plan", "seed": "seed", "versions": "versions", "
 #: What the intervals in a table mean.
 _ABOUT: Final = {
     Timing.SEPARATE: "the 90% intervals come from the variation within each run, and miss any change of the machine",
-    Timing.SIMULTANEOUS: "ratios and their 90% intervals compare the same seconds of both builds",
-    Timing.IN_TURNS: "ratios and their 90% intervals compare neighbouring turns of both builds",
+    Timing.SIMULTANEOUS: "B / A compares the whole runs; paired ratios and 90% intervals compare the same seconds",
+    Timing.IN_TURNS: "B / A compares the whole runs; paired ratios and 90% intervals compare neighbouring turns",
 }
 
 
@@ -57,6 +57,7 @@ class Percentile:
     says: str
     low: float | None = None
     high: float | None = None
+    paired: float | None = None
 
 
 @dataclass(slots=True)

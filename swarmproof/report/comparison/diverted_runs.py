@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Collection
+from typing import Final
 
 from swarmproof.core.listing import and_more
 from swarmproof.judge.checks.performance.diverted_limits import Diverted, named_request
@@ -15,6 +16,8 @@ from swarmproof.report.comparison.change import Change
 from swarmproof.report.comparison.changed_ends import changed_ends
 from swarmproof.report.comparison.figures import whole_samples
 from swarmproof.report.contents import Contents
+
+OTHER_WORK: Final = "which is not the same work"
 
 
 def redirects_text(
@@ -38,7 +41,7 @@ def redirects_text(
 
 
 def changed_ends_text(change: Change, base: Contents, run: Contents) -> str:
-    """Return why a time or a rate that has passed is not that of the same work, or ""."""
+    """Return why a time or a rate is not that of the same work, or ""."""
     if change.statistic.is_ratio or change.statistic.is_of_outages or not (changes := changed_ends(base, run)):
         return ""
     if (samples := _samples(change, run, 0.0)) is None:
@@ -50,7 +53,7 @@ def changed_ends_text(change: Change, base: Contents, run: Contents) -> str:
         return ""
     subject = "it" if named_request(samples) else found[0].operation
     others = and_more(len(found) - 1, before=" (", after=")")
-    return f"{subject} {found[0].text}{others}, which is not the same work"
+    return f"{subject} {found[0].text}{others}, {OTHER_WORK}"
 
 
 def _includes(samples: Samples, route: str) -> bool:

@@ -13,15 +13,18 @@ from swarmproof.judge.limit_language.statistics import FAIL_RATIO, statistic_nam
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.report.changes.detection import SURE_Z
 from swarmproof.report.comparison.betting import FALSE_ALARMS
-from swarmproof.report.comparison.change import FAILED, KEPT, UNKNOWN, Change, NameOutcome, Outcome
+from swarmproof.report.comparison.change import FAILED, KEPT, UNKNOWN, Change, NameOutcome, Outcome, Shortage
 from swarmproof.report.comparison.estimates import LEAST_SEPARATE, WITHIN, Estimate, Estimator, needed_samples
-from swarmproof.report.comparison.excess import gap_text, parts_of_load, standing
+from swarmproof.report.comparison.excess import gap_text, parts_of_load, shortage_of, standing
 from swarmproof.report.comparison.figures import beside_baseline, counted_outcomes, share_noise, shown_figure
 from swarmproof.report.numbers import count, some
 
 #: Outcomes of a name that is not compared: it has too few requests in a run, or none in the base.
 RARE: Final = "rare"
 NEW: Final = "new"
+
+#: Names that share a queue slow each other, so the name that fails a limit need not be the one that has changed.
+SUSPECTED: Final = "also beyond the limit, but not clearly: "
 
 #: With a greater share of a run's requests in names that are not compared, a pass would say too little.
 MOST_UNCOMPARED: Final = 0.1
@@ -51,6 +54,15 @@ class EachName:
         """Return the names that are clearly beyond the limit."""
         return [found for found in map(self._judge, self._estimates) if found.outcome == FAILED]
 
+    def suspected(self) -> list[NameOutcome]:
+        """Return the names whose figures are beyond the limit, but not clearly."""
+        return self._suspected(list(map(self._judge, self._estimates)))
+
+    def _suspected(self, names: Sequence[NameOutcome]) -> list[NameOutcome]:
+        """Those that have changed most come first."""
+        found = [one for one in names if one.outcome in (UNKNOWN, RARE) and self._change.is_suspected(one)]
+        return sorted(found, key=lambda one: -abs((one.run or 0) - (one.base or 0)))
+
     def outcome(self, review: Callable[[NameOutcome], NameOutcome]) -> Outcome:
         """`review` adds the doubts that do not come from the number of requests."""
         names = tuple(review(self._judge(name)) for name in self._estimates)
@@ -59,13 +71,32 @@ class EachName:
         )
         lack = self._why_too_little(rare + new) if names else "the runs have no requests"
         outcome = FAILED if failed else UNKNOWN if unknown or lack else KEPT
-        parts = [listed(failed), listed(unknown, "inconclusive: "), "" if failed else lack]
+        suspected = self._suspected(names) if failed else []
+        unknown, rare = ([one for one in some_names if one not in suspected] for some_names in (unknown, rare))
+        parts = [
+            listed(failed),
+            listed(suspected, SUSPECTED),
+            listed(unknown, "inconclusive: "),
+            "" if failed else lack,
+        ]
         if outcome == KEPT:
             parts.append(f"{some(len(kept), 'name')} compared")
         parts += [listed(rare, "too rare to compare: "), listed(new, "new, so not compared: ")]
         text = f"{self._change.text}: {'; '.join(filter(None, parts))}"
         base, run, interval = next(((one.base, one.run, one.interval) for one in failed + unknown), (None, None, None))
-        return Outcome(self._change.text, outcome, text, base, run, names, interval)
+        shortage = None if failed else self._shortage(unknown, rare if lack else [])
+        return Outcome(self._change.text, outcome, text, base, run, names, interval, shortage)
+
+    def _shortage(self, unknown: Sequence[NameOutcome], rare: Sequence[NameOutcome]) -> Shortage | None:
+        """Return the greatest. Of the `rare` names, at least the busiest that is still sent must become comparable."""
+        names = [one.name for one in unknown if all(one.count)]
+        names += [one.name for one in sorted(rare, key=lambda one: (one.is_awaited, min(one.count)))[-1:]]
+        shortages = (
+            shortage_of(self._change, self._runs, self._estimates[name], name)
+            for name in names
+            if standing(self._change, self._estimates[name], is_paired=self._runs.is_paired) == UNKNOWN
+        )
+        return max(shortages, key=lambda shortage: shortage.factor, default=None)
 
     def _judge(self, name: str) -> NameOutcome:
         change, found, is_paired = self._change, self._estimates[name], self._runs.is_paired

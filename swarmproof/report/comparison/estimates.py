@@ -72,15 +72,17 @@ class Estimate:
             return TOO_FEW
         return HIGHER if self.interval.low > 0 else LOWER if self.interval.high < 0 else WITHIN
 
-    def row(self) -> tuple[float | None, str, float | None, float | None]:
-        """Return run / base, `says`, and the ends of the ratio's interval. Only a positive base has a ratio."""
+    def row(self) -> tuple[float | None, str, float | None, float | None, float | None]:
+        """Return run / base, `says`, the ends of the interval, and the paired ratio. A ratio needs a positive base."""
         if self.base is None or self.run is None or self.base <= 0:
-            return None, self.says, None, None
+            return None, self.says, None, None, None
         if self.interval is None:
-            return round(self.run / self.base, 4), self.says, None, None
-        ends = self.interval.change, self.interval.low, self.interval.high
-        ratio, low, high = (round(1 + change, 4) if math.isfinite(change) else None for change in ends)
-        return ratio, self.says, low, high
+            return round(self.run / self.base, 4), self.says, None, None, None
+        ratio, low, high, paired = (
+            round(1 + change, 4) if change is not None and math.isfinite(change) else None
+            for change in (self.interval.change, self.interval.low, self.interval.high, self.interval.paired)
+        )
+        return ratio, self.says, low, high, paired
 
 
 @dataclass(slots=True)
@@ -156,12 +158,11 @@ class Estimator:
         shown = [change]
         if typical is not None:
             # A percentile of the whole run moves with the mixture of quiet and busy seconds, which pairing avoids.
-            change = typical if _explains(typical, statistic, base, run) else change
-            shown = [change, typical]
+            shown = [typical] if _explains(typical, statistic, base, run) else [change, typical]
         if statistic.is_ratio:
             high = max(high, change + _unseen_share(max(base.figure, run.figure), min(sizes)))
         # An outage fills too few periods to move the test. So the interval also covers what the whole runs show.
-        interval = Interval(change, min(low, *shown), max(high, *shown))
+        interval = Interval(change, min(low, *shown), max(high, *shown), typical)
         return Estimate(base.figure, run.figure, sizes, interval, number, number < len(periods))
 
     def _tested(self, statistic: Statistic, progress: _Progress, names: int) -> tuple[float | None, float, float]:

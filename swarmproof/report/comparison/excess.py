@@ -5,8 +5,10 @@ within it. Separate runs cannot prove that, because the machine may have changed
 their figure does. Everything else is unknown.
 """
 
+import math
 import re
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Final
 
 from swarmproof.core.lookups import lookup
@@ -23,7 +25,7 @@ from swarmproof.judge.limit_language.phases import seconds_with_requests
 from swarmproof.judge.limit_language.statistics import Statistic
 from swarmproof.judge.outages.recovery import SECONDS
 from swarmproof.records.measurements.latency import LatencyStore
-from swarmproof.report.comparison.change import FAILED, KEPT, UNKNOWN, Change, GateError, Outcome
+from swarmproof.report.comparison.change import FAILED, KEPT, UNKNOWN, Change, GateError, Outcome, Shortage
 from swarmproof.report.comparison.compared_metrics import are_alike
 from swarmproof.report.comparison.estimates import (
     LEAST_PAIRED,
@@ -54,6 +56,20 @@ def standing(change: Change, found: Estimate, *, is_paired: bool) -> str:
     return KEPT if is_kept else UNKNOWN
 
 
+def shortage_of(change: Change, runs: Estimator, found: Estimate, name: str = "") -> Shortage:
+    """Estimate what an undecided figure lacks. An interval narrows with the square root of the requests."""
+    size, interval = min(found.sizes), found.interval
+    if interval is None or math.isinf(interval.high - interval.low) or interval.low <= -1:
+        periods = runs.least_observations / found.observations if found.observations else 1
+        return Shortage(name, size, 2 * max(1, needed_samples(change.statistic) / max(1, size), periods), True)
+    middle = interval.change if interval.paired is None else interval.paired
+    changes = interval.low, middle, interval.high, change.by
+    low, middle, high, limit = changes if change.statistic.is_ratio else map(math.log1p, changes)
+    # While no change is possible, a figure near the limit is more likely to be noise than to stay there.
+    distance = max(abs(middle - limit), abs(limit) if low <= 0 <= high else 0)
+    return Shortage(name, size, max(2, ((high - low) / 2 / distance) ** 2) if distance else math.inf, False)
+
+
 def judge_figures(change: Change, runs: Estimator) -> Outcome:
     """Return what the figures alone say. Errors: GateError for a name that neither run has, or that is ambiguous."""
     if change.statistic.is_of_outages:
@@ -70,8 +86,14 @@ def judge_figures(change: Change, runs: Estimator) -> Outcome:
     found = runs.of_requests(change.statistic, names)
     lack = _lack(change.statistic, runs, found, "requests")
     if not lack and standing(change, found, is_paired=runs.is_paired) == KEPT:
-        lack = _gap(change.statistic, runs, names)
-    return _outcome(change, found, lack, is_paired=runs.is_paired)
+        return _outcome(change, found, _gap(change.statistic, runs, names), is_paired=runs.is_paired)
+    return with_shortage(_outcome(change, found, lack, is_paired=runs.is_paired), change, runs, found)
+
+
+def with_shortage(outcome: Outcome, change: Change, runs: Estimator, found: Estimate) -> Outcome:
+    """More load would not help a figure that one run lacks altogether."""
+    is_short = outcome.outcome == UNKNOWN and all(found.sizes)
+    return replace(outcome, shortage=shortage_of(change, runs, found)) if is_short else outcome
 
 
 def _judge_recovery(change: Change, base: Contents, run: Contents) -> Outcome:
@@ -116,7 +138,8 @@ def _judge_metric(change: Change, wanted: str, runs: Estimator) -> Outcome:
         return Outcome(change.text, UNKNOWN, f"{change.text}: the runs have different units or kinds for it")
     found = runs.of_metric(change.statistic, [info.name for info in infos], is_upper_limit=change.above)
     lack = _lack(change.statistic, runs, found, "values")
-    return _outcome(change, found, lack, is_paired=runs.is_paired, is_time=infos[0].is_time)
+    outcome = _outcome(change, found, lack, is_paired=runs.is_paired, is_time=infos[0].is_time)
+    return with_shortage(outcome, change, runs, found)
 
 
 def _outcome(change: Change, found: Estimate, lack: str, *, is_paired: bool, is_time: bool = True) -> Outcome:

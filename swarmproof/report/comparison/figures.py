@@ -69,7 +69,10 @@ def shown_figure(change: Change, value: float, *, is_time: bool) -> str:
 def beside_baseline(
     change: Change, base: float, measured: float, interval: Interval | None = None, *, is_time: bool
 ) -> str:
-    """Such as "baseline 40 ms (+24.0%, between +15.2% and +33.1%)". A share changes by percentage points."""
+    """Such as "baseline 40 ms (+24.0%, between +15.2% and +33.1%)". A share changes by percentage points.
+
+    A paired change follows that of the whole runs: "baseline 40 ms (+20.0%), paired +24.0% (+15.2% to +33.1%)".
+    """
     was = f"baseline {shown_figure(change, base, is_time=is_time)}"
     if not (base or change.statistic.is_ratio):
         return was
@@ -78,12 +81,18 @@ def beside_baseline(
     form = "+.2%" if change.statistic.is_ratio else "+.1%"
     low, high = (f"{end:{form}}" if math.isfinite(end) else "" for end in (interval.low, interval.high))
     ends = f"between {low} and {high}" if low and high else f"at least {low}" if low else high and f"at most {high}"
-    return f"{was} ({', '.join(filter(None, [f'{interval.change:{form}}', ends]))})"
+    whole, widened = f"{interval.change:{form}}", "widened to the whole runs" * bool(ends and interval.is_widened)
+    if interval.paired is None:
+        return f"{was} ({', '.join(filter(None, [whole, ends, widened]))})"
+    ends = ", ".join(filter(None, [f"{low} to {high}" if low and high else ends, widened]))
+    return f"{was} ({whole}), paired {interval.paired:{form}} ({ends or 'no interval yet'})"
 
 
-def with_ends(says: str, low: float | None, high: float | None) -> str:
-    """Return the last cell of a table's row, such as "higher (1.15 to 1.33 x)"."""
-    return says if low is None or high is None else f"{says} ({low:.2f} to {high:.2f} x)"
+def with_ends(says: str, low: float | None, high: float | None, paired: float | None) -> str:
+    """Return the last cell of a table's row, such as "higher (paired 1.24 x, 1.15 to 1.33 x)"."""
+    parts = [] if paired is None else [f"paired {paired:.2f} x"]
+    parts += [] if low is None or high is None else [f"{low:.2f} to {high:.2f} x"]
+    return f"{says} ({', '.join(parts)})" if parts else says
 
 
 def share_noise(share: float, sizes: Sequence[int]) -> float:

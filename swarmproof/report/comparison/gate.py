@@ -16,7 +16,7 @@ from swarmproof.core.lookups import reading_once
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.checks.performance.doubts import Caller, decide
 from swarmproof.judge.checks.performance.doubts import Outcome as Standing
-from swarmproof.judge.limit_language.limit_names import REQUEST_PREFIX, find_metric, name_note
+from swarmproof.judge.limit_language.limit_names import REQUEST_PREFIX, find_metric, find_request, name_note
 from swarmproof.judge.limit_language.selector_syntax import EACH, parse_selector
 from swarmproof.judge.limit_language.selectors import each_name
 from swarmproof.records.run import phases
@@ -34,10 +34,11 @@ from swarmproof.report.comparison.change import (
     Outcome,
     read_change,
 )
+from swarmproof.report.comparison.diverted_runs import OTHER_WORK, changed_ends_text
 from swarmproof.report.comparison.doubts import ComparedEach, ComparedLimit, ComparedName
-from swarmproof.report.comparison.each_name import NEW, RARE, EachName, listed
+from swarmproof.report.comparison.each_name import NEW, RARE, SUSPECTED, EachName, listed
 from swarmproof.report.comparison.estimates import Estimator
-from swarmproof.report.comparison.excess import judge_figures, why_too_short
+from swarmproof.report.comparison.excess import judge_figures, why_too_short, with_shortage
 from swarmproof.report.comparison.periods import Timing, timing_of
 from swarmproof.report.comparison.selected_runs import (
     Selected,
@@ -181,8 +182,18 @@ def _judge_change(change: Change, base: Contents, run: Contents, limited: Set[st
     else:
         decision = decide(ComparedLimit(standing, found.run, runs, judge, found.base, is_limited), Caller.COMPARE)
     found = _unknown_if(found, "; ".join(why.text for why in decision.messages))
+    if not why and found.outcome != KEPT:
+        found = _with_changed_ends(found, selected(change, base, run), is_each=is_each)
     found = replace(found, text=found.text + name_note(run.latency, change.operation))
-    return _with_worse_names(change, found, Estimator(base, run))
+    return found if is_each else _with_other_names(change, found, Estimator(base, run))
+
+
+def _with_changed_ends(found: Outcome, runs: Selected, *, is_each: bool) -> Outcome:
+    """Where requests end has its own test, which needs fewer of them than a time does. More load would not help."""
+    change = replace(runs.change, operation=None) if is_each else runs.change
+    if not (why := changed_ends_text(change, runs.base, runs.run)):
+        return found
+    return replace(found, text=found.text if OTHER_WORK in found.text else f"{found.text}; {why}", shortage=None)
 
 
 def _judge_each(change: Change, estimator: Estimator, limited: Set[str | None]) -> Outcome:
@@ -200,12 +211,25 @@ def _judge_each(change: Change, estimator: Estimator, limited: Set[str | None]) 
         return replace(found, outcome=UNKNOWN, text=f"{found.text}, but {why.text}") if why else found
 
     if why := why_too_short(change.statistic, estimator):
-        return Outcome(change.text, UNKNOWN, f"{change.text}: too little data; {why}")
+        found = Outcome(change.text, UNKNOWN, f"{change.text}: too little data; {why}")
+        return with_shortage(found, change, estimator, estimator.of_requests(change.statistic, (None, None)))
     return EachName(change, estimator, compared_names(change, estimator.stores)).outcome(review)
 
 
 def _unknown_if(found: Outcome, why: str) -> Outcome:
-    return replace(found, outcome=UNKNOWN, text=f"{found.text}; {why}") if why else found
+    return replace(found, outcome=UNKNOWN, text=f"{found.text}; {why}", shortage=None) if why else found
+
+
+def _with_other_names(change: Change, found: Outcome, runs: Estimator) -> Outcome:
+    """After a failure, list all names that are beyond the limit: any of them may have delayed the others."""
+    found = _with_worse_names(change, found, runs)
+    own = find_request(runs.run.latency, change.operation) if change.operation else None
+    names = {name for store in runs.stores for name in each_name(store)}
+    if found.outcome != FAILED or change.statistic.is_of_outages or len(names) < 2 or (change.operation and not own):
+        return found
+    others = EachName(change, runs, sorted(names - {own, *(one.name for one in found.names)}))
+    parts = found.text, listed(others.worse(), "also beyond the limit: "), listed(others.suspected(), SUSPECTED)
+    return replace(found, text="; ".join(filter(None, parts)))
 
 
 def _with_worse_names(change: Change, found: Outcome, runs: Estimator) -> Outcome:

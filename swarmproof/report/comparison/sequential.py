@@ -7,7 +7,7 @@ from swarmproof.core.lookups import reading_once
 from swarmproof.records.measurements.latency.tail import LatencyTail
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
-from swarmproof.report.comparison.change import FAILED, KEPT, UNKNOWN, Change, GateError, Outcome
+from swarmproof.report.comparison.change import FAILED, KEPT, UNKNOWN, Change, GateError, Outcome, Shortage
 from swarmproof.report.comparison.each_name import EachName
 from swarmproof.report.comparison.estimates import Estimator, Following
 from swarmproof.report.comparison.excess import judge_figures
@@ -47,12 +47,21 @@ class SequentialGate:
         base, run = self._read(0), self._read(1)
         if base is None or run is None or timing_of(base, run) is Timing.SEPARATE:
             return Look()
-        outcomes = [self._judge(change, base, run) for change in self._changes]
+        outcomes = [self._judge(change, base, run, self._following[change]) for change in self._changes]
         undecided = tuple(dict.fromkeys(name for found in outcomes for name in _undecided(found)))
         in_turns = timing_of(base, run) is Timing.IN_TURNS
         if any(found.outcome == FAILED for found in outcomes):
             return Look(FAILED, undecided, in_turns)
         return Look(KEPT if outcomes and not undecided else UNKNOWN, undecided, in_turns)
+
+    @reading_once()
+    def shortage(self) -> Shortage | None:
+        """Return the greatest so far. It needs whole intervals, and so costs more than a look."""
+        base, run = self._read(0), self._read(1)
+        if base is None or run is None or timing_of(base, run) is Timing.SEPARATE:
+            return None
+        shortages = (self._judge(change, base, run, Following()).shortage for change in self._changes)
+        return max(filter(None, shortages), key=lambda shortage: shortage.factor, default=None)
 
     def _read(self, side: int) -> Contents | None:
         """Return None until the measured load has begun."""
@@ -71,14 +80,14 @@ class SequentialGate:
         tail.read_new()
         return Contents(run, facts=info.to_json(), latency=tail.store.measured())
 
-    def _judge(self, change: Change, base: Contents, run: Contents) -> Outcome:
+    def _judge(self, change: Change, base: Contents, run: Contents, following: Following) -> Outcome:
         """Judge the figures as the gate does. Its doubts need the finished runs."""
         unknown = Outcome(change.text, UNKNOWN, "")
         try:
             if isinstance(staged := in_their_stage(change, base, run), Outcome) or why_unanswerable(*staged):
                 return unknown
             rest, before, after = selected(*staged)
-            runs = Estimator(before, after, self._following[change])
+            runs = Estimator(before, after, following)
             if is_of_each_name(staged.change, (staged.base.latency, staged.run.latency)):
                 return EachName(rest, runs, compared_names(rest, runs.stores)).outcome(lambda found: found)
             return judge_figures(rest, runs)

@@ -26,14 +26,10 @@ _CONSOLE_WIDTH: Final = 120
 def comparison_lines(found: Comparison) -> list[str]:
     """The whole comparison, without a final newline."""
     lines = [_run_line("A", found.a), _run_line("B", found.b)]
-    operations = _table(
-        ["operation", "metric", "A", "B", "B / A", "B is"],
-        [row for pair in found.operations for row in pair_rows(pair)],
-        left=(0, 1, 5),
-    )
+    operations = _figure_table("operation", "metric", [row for pair in found.operations for row in pair_rows(pair)])
     lines += ["", *operations] if operations else []
     if metrics := list(metric_rows([pair for pair in found.metrics if pair.is_brief])):
-        lines += ["", *_table(["metric", "figure", "A", "B", "B / A", "B is"], metrics, left=(0, 1, 5))]
+        lines += ["", *_figure_table("metric", "figure", metrics)]
     if found.changed_ends:
         lines += ["", *_table([*CHANGED_END_COLUMNS], changed_end_rows(found.changed_ends), left=(0, 1))]
     if found.recovery:
@@ -48,6 +44,25 @@ def comparison_lines(found: Comparison) -> list[str]:
     return lines
 
 
+def _figure_table(subject: str, figure: str, rows: list[list[str]]) -> list[str]:
+    """A name that would make the table too wide gets its own line."""
+    head, left = [subject, figure, "A", "B", "B / A", "B is"], (0, 1, 5)
+    unnamed = _table(head, [["", *row[1:]] for row in rows], left)
+    room = len(subject) + _CONSOLE_WIDTH - max(map(len, unnamed), default=0)
+    table = _table(head, [[row[0] if len(row[0]) <= room else "", *row[1:]] for row in rows], left)
+    lines = table[:1]
+    for (name, *_), line in zip(rows, table[1:], strict=True):
+        lines += [*textwrap.wrap(name, _CONSOLE_WIDTH), line] if len(name) > room else [line]
+    return lines
+
+
+def wrapped_lines(label: str, text: str) -> list[str]:
+    head = labelled(label, "")
+    return textwrap.wrap(
+        redact(text), _CONSOLE_WIDTH, initial_indent=head, subsequent_indent=" " * len(head), break_on_hyphens=False
+    )
+
+
 def gate_lines(outcome: Outcome, *, with_passed: bool) -> list[str]:
     """The outcome of a limit, in one line if it fits and otherwise by clause. `with_passed` lists those names too."""
     head = labelled("fail-if", f"{outcome.label:<7} ")
@@ -56,7 +71,9 @@ def gate_lines(outcome: Outcome, *, with_passed: bool) -> list[str]:
         redact(f"passed: {one.name} {one.text}") for one in outcome.names if with_passed and one.outcome == KEPT
     ]
     wrapper = textwrap.TextWrapper(_CONSOLE_WIDTH - len(head), subsequent_indent="  ", break_on_hyphens=False)
-    first, *rest = (line for clause in clauses for line in wrapper.wrap(clause))
+    # A paired change stays on one line with its interval.
+    clauses = [one if len(one) <= wrapper.width else one.replace("), paired ", "),\n  paired ") for one in clauses]
+    first, *rest = (line for clause in clauses for part in clause.split("\n") for line in wrapper.wrap(part))
     return [head + first, *(" " * len(head) + line for line in rest)]
 
 
@@ -92,7 +109,7 @@ def pair_rows(pair: OperationPair) -> list[list[str]]:
         if any(numbers):
             rows.append(["", name, count(numbers[0]), count(numbers[1]), "", ""])
     return rows + [
-        ["", one.name, *_both(pair, one), times(one.ratio), with_ends(one.says, one.low, one.high)]
+        ["", one.name, *_both(pair, one), times(one.ratio), with_ends(one.says, one.low, one.high, one.paired)]
         for one in pair.percentiles
     ]
 

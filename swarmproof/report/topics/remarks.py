@@ -135,8 +135,21 @@ def bad_redirects(contents: Contents) -> Iterator[str]:
     in_outage = {row.name for row in liveness.requests if row.outage_s}
     failed = {f"{row.type} {row.operation}" for row in contents.info.load.errors}
     for step, number in contents.latency.evidence.redirect_steps.most_common():
-        if step.end is StepEnd.HUNG or step.operation in (in_outage if step.end is StepEnd.SLOW else failed):
+        if step.end is StepEnd.HUNG:
+            matters = not _was_only_cut_off(contents, step.operation)
+        else:
+            matters = step.operation in (in_outage if step.end is StepEnd.SLOW else failed)
+        if matters:
             yield f"{count(number)} × {step.operation} was redirected, and then {step.request} {step.end}"
+
+
+def _was_only_cut_off(contents: Contents, name: str) -> bool:
+    """Whether a name works, and its stopped users had not waited much longer than for its replies."""
+    store = contents.latency
+    ok, failed, unknown, _ = store.outcomes(name)
+    waiting, longest_us = store.unanswered().get(name, (0, 0))  # these count as unknown, and among the times
+    is_usual = not waiting or store.timed(name).above(longest_us / 2).total > waiting
+    return bool(ok) and not failed and unknown <= waiting and is_usual
 
 
 def other_pages(contents: Contents, told: Sequence[Finding] = ()) -> str:

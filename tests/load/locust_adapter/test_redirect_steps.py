@@ -7,8 +7,10 @@ import time
 import pytest
 
 from swarmproof.load.tracking.redirect_steps import RedirectStep
+from swarmproof.records.measurements.latency import OK, LatencyRecorder, LatencyStore
+from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.service.redirect_counts import BadStep, StepCounts, StepEnd
-from swarmproof.report.contents import read_contents
+from swarmproof.report.contents import Contents, read_contents
 from swarmproof.report.topics.remarks import bad_redirects
 from tests.support.real_runs import count_in, real_run
 
@@ -139,3 +141,16 @@ def test_a_finding_blames_a_step_only_for_most_failures(end, count, blamed):
 @pytest.mark.parametrize("rest", ["?code=abc", ";sid=abc", "#abc"])
 def test_a_step_is_named_without_secrets(rest):
     assert RedirectStep("GET", f"http://bob:pw@shop/reset/{TOKEN}{rest}", 0).line == "GET /reset/***"
+
+
+@pytest.mark.parametrize(
+    ("replies", "waited_s", "is_shown"), [(1, 2, False), (1, 4, False), (1, 15, True), (0, 2, True)]
+)
+def test_a_step_that_the_end_of_the_load_cut_off_is_no_hang(tmp_path, replies, waited_s, is_shown):
+    recorder, store, second = LatencyRecorder(), LatencyStore(start_ns=10**12, end_ns=1020 * 10**9), 10**9
+    if replies:
+        recorder.record("POST /submit", 1001 * second, 1001 * second, 1004 * second, OK)
+    recorder.cancelled("POST /submit", (1020 - waited_s) * second, (1020 - waited_s) * second, 1020 * second)
+    store.add(recorder.take())
+    store.evidence.redirect_steps.count(BadStep("POST /submit", "GET /", StepEnd.HUNG))
+    assert any(bad_redirects(Contents(RunDirectory(tmp_path), latency=store))) == is_shown

@@ -14,9 +14,11 @@ from swarmproof.load.tracking.recorder import recorder
 from swarmproof.load.tracking.user_service import UserService
 from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.report.comparison import estimates
 from swarmproof.report.comparison.changed_ends import changed_ends
 from swarmproof.report.comparison.comparing import compare
 from swarmproof.report.comparison.gate import FAILED, KEPT, UNKNOWN, judge_changes, read_change
+from swarmproof.report.comparison.periods import Timing
 from swarmproof.report.comparison.several_html import comparison_page
 from swarmproof.report.comparison.several_text import comparison_lines
 from swarmproof.report.contents import Contents
@@ -192,3 +194,12 @@ def test_a_run_shows_where_each_form_led(shop):
     assert end_rows(run) == rows
     assert "/basket" in forms_text(run)
     assert not end_rows(shop([None] * 9))
+
+
+@pytest.mark.parametrize("limit", ["p50{*} > +10%", "p99{*} > +10%", f"p99{{{FORM}}} > +10%", "p99.99 > +10%"])
+@pytest.mark.parametrize("is_paired", [False, True])
+def test_a_change_is_named_although_the_times_are_too_few(shop, monkeypatch, limit, is_paired):
+    monkeypatch.setattr(estimates, "timing_of", lambda *_: Timing.SIMULTANEOUS if is_paired else Timing.SEPARATE)
+    (found,) = judge_changes([read_change(limit)], shop(["/thanks"] * 6), shop(["/basket"] * 6))
+    assert (found.outcome, found.shortage) == (UNKNOWN, None)
+    assert found.text.count("now ends on /basket") == 1

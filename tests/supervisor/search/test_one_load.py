@@ -3,6 +3,7 @@
 import json
 from collections import Counter
 from dataclasses import replace
+from itertools import pairwise
 from types import SimpleNamespace
 
 import pytest
@@ -111,7 +112,13 @@ def test_one_load_finds_the_capacity_however_slow_the_login(base, monkeypatch, b
 
 
 def test_a_service_that_an_overload_leaves_slow_is_started_anew(base, monkeypatch):
-    result, _, loads = search(base, monkeypatch, System(60, collapse_s=0.05), "p99 < 200ms", "rate")
+    said = []
+    monkeypatch.setattr(RunSeries, "say", lambda _, line: said.append(line.strip()))
+    result, finder, loads = search(base, monkeypatch, System(60, collapse_s=0.05), "p99 < 200ms", "rate")
+    restarts = [(before, line) for before, line in pairwise(said) if line.startswith("restart: ")]
+    assert len(restarts) == len(finder.restarts) > 0
+    assert all((" passed" in before) == ("met the limits, but" in line) for before, line in restarts)
+    assert any(finder.restarts[0] in note for note in CapacityResult(finder, finder._series)._notes())
     assert (result["capacity_per_s"], result["recovers"]) == (pytest.approx(60, rel=0.1), False)
     assert len(loads) > 1
 

@@ -7,6 +7,7 @@ from typing import Final
 
 from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.records.rates import MAX_RATE_PER_S
+from swarmproof.report.numbers import in_words
 from swarmproof.supervisor.search.capacity.bracket import GROWTH, OVERSHOOT, RESOLUTION, Bracket
 from swarmproof.supervisor.search.capacity.goal import Goal
 from swarmproof.supervisor.search.capacity.loads import KERNEL_TIMES_BELOW_PER_S, LevelStage, level_text, per_second
@@ -69,6 +70,8 @@ class CapacityFinder:
         self._shares_load = False
         #: The overloads among the steps after which the limits were met again.
         self._recoveries: list[OverloadRecovery] = []
+        #: Why the services were started anew, for each overload after which they were.
+        self.restarts: list[str] = []
         plan = series.base.plan
         # A new run starts a plan's services anew, unless the load goes to some other address.
         self._is_ours = bool(plan.target) and (not plan.load.host or bool(plan.check_references()))
@@ -233,9 +236,14 @@ class CapacityFinder:
         if is_mild and last.level < max(step.level for step in earlier):
             return
         step = self._drain_at(rounded(self.goal, NORMAL * (last.estimate or min(best.level, last.level))))
-        is_slower = any(_is_slower(step, one, by_rate=self.goal.by_rate) for one in passed)
-        if self._is_ours and (is_slower or not step.passed):
-            self._series.say("     it has not recovered, so its services are started anew")
+        quicker = next((one for one in passed if _is_slower(step, one, by_rate=self.goal.by_rate)), None)
+        if self._is_ours and (quicker or not step.passed):
+            state = f"did not pass at {level_text(self.goal, step.level)}"
+            if quicker and step.passed:
+                now, before = (in_words(one.p50_s or 0) for one in (step, quicker))
+                state = f"met the limits, but with a median of {now} instead of {before}"
+            self.restarts.append(f"after {level_text(self.goal, last.level)}, it {state}")
+            self._series.say(f"     restart: {self.restarts[-1]}")
             self._end_load()
         elif not step.passed:
             if not (step := self._drain_at(lightest.level, DRAIN_WITHIN_S)).passed:

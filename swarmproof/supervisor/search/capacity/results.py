@@ -291,6 +291,8 @@ class CapacityResult:
 
     def _notes(self) -> Iterator[str]:
         yield from self._goal.notes
+        if restarts := self._finder.restarts:
+            yield f"the services were restarted: {restarts[0]}"
         if self._passing is not None and self._passing.shares_busy_cores:
             yield "the services and the load generator competed for this machine's cores, which lowers the result"
         if self._passing is None and not self._goal.by_rate and self._failing is not None and self._failing.fail_ratio:

@@ -60,8 +60,13 @@ def _held(plan: BasePlan) -> Iterator[tuple[str, str]]:
     Compose projects, and namespaces that are made from manifests, get their own names and ports in each run.
     """
     tables = plan.resolved.tables
-    ports = assigned_ports(table for table in tables if not table.has_inner_ports and table.kind != "compose")
+    ports: set[int] = set()
+    removals: dict[int, str] = {}
     for table in tables:
+        if not table.has_inner_ports and table.kind != "compose":
+            for port in assigned_ports([table]):
+                key = "port" if getattr(table, "port", None) == port else "ports"
+                removals[port] = f"remove the key `{key}` from [[target]], so that each build gets a free port"
         keys = table.model_dump(include={"ready", "host", "data", "cwd", "disk", "context", "namespace"})
         if table.kind == "command":
             named = addresses_in(f"{keys['ready']} {keys['host'] or ''}")
@@ -73,4 +78,6 @@ def _held(plan: BasePlan) -> Iterator[tuple[str, str]]:
             yield f"the namespace {keys['namespace']} of {keys['context']}", "give each its own, or use `manifests`"
     if starts_servers(plan):
         ports |= {one.port for one in load_addresses(plan.plan) if one.host in LOCAL_HOSTS and one.port}
-    yield from ((f"port {port}", "use {port}, which is a free one") for port in sorted(ports))
+    for port in sorted({*ports, *removals}):
+        also = ", and write {port} for its number elsewhere" * (port in ports)
+        yield f"port {port}", removals[port] + also if port in removals else "use {port}, which is a free one"

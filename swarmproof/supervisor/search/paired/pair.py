@@ -15,8 +15,10 @@ from swarmproof.core.units import NS_PER_S, NS_PER_US
 from swarmproof.load.startup.script_output import HOST_MARK, MARK, SETUP_MARK
 from swarmproof.records.pairing import PairOrders
 from swarmproof.records.periods import show_s
+from swarmproof.report.comparison.advice import load_options, shortage_text
 from swarmproof.report.comparison.gate import KEPT, Change
 from swarmproof.report.comparison.sequential import SequentialGate
+from swarmproof.report.comparison.several_text import wrapped_lines
 from swarmproof.report.text.lines import labelled
 from swarmproof.supervisor.plan.outside import addresses_in
 from swarmproof.supervisor.search.paired.builds import Build
@@ -36,6 +38,10 @@ _LOOK_AFTER_S: Final = 0.2
 #: This process shares the cores with the builds, so examining the records gets only this share of the time.
 _CPU_SHARE: Final = 0.05
 _PROGRESS_EVERY_S: Final = 10
+#: So many lines of progress may be followed by a warning that the load is too thin.
+_EARLY_LOOKS: Final = 6
+#: It is given if the answer needs so many times the time limit. Early estimates are rough.
+_FAR_TOO_THIN: Final = 3
 
 
 class Pair:
@@ -60,6 +66,7 @@ class Pair:
         self._turns: Turns | None = None
         self._turns_prevented_by = ""
         self._shown: set[str] = set()
+        self._early_looks = _EARLY_LOOKS
         #: The base and the new build.
         self.sides: list[Side] = []
         #: The side that ended before the load began.
@@ -158,11 +165,28 @@ class Pair:
             if may_end and not needy:
                 self._say(labelled("load", f"ending after {self._elapsed()}, since more of it is not needed"))
                 break
-            look_s = now_s + (time.process_time() - began_s) / _CPU_SHARE
             if now_s >= shown_s + _PROGRESS_EVERY_S:
                 shown_s = now_s
                 self._show_progress([*look.undecided, *needy])
+                if is_steady and not (look.is_decided or self._own_course):
+                    self._warn_if_thin(gate)
+            look_s = now_s + (time.process_time() - began_s) / _CPU_SHARE
         self._end_loads()
+
+    def _warn_if_thin(self, gate: SequentialGate) -> None:
+        """Say once, and early, that the time limit will not be enough."""
+        load = self._builds[-1].base.plan.load
+        if not (self._early_looks and load.run_time):
+            return
+        self._early_looks -= 1
+        length_s, shortage = (time.monotonic_ns() - self._start_ns) / NS_PER_S, gate.shortage()
+        if shortage is None or shortage.factor * length_s < _FAR_TOO_THIN * load.run_time:
+            return
+        self._early_looks = 0
+        thin = f"probably too thin for an answer within {show_s(load.run_time)}: {shortage_text(shortage, 'a limit')}"
+        options = load_options(shortage, length_s, None if load.schedule() else load.users)
+        for line in (*wrapped_lines("load", thin), *wrapped_lines("next", options)):
+            self._say(line)
 
     def _end_loads(self) -> None:
         """A load with its own course is left to finish, since a slower build needs longer for the same work."""

@@ -97,11 +97,11 @@ def test_the_free_cores_are_counted_once(monkeypatch):
 @pytest.mark.parametrize(
     ("target", "more", "named"),
     [
-        (SERVER | {"port": 8123}, {}, "port 8123"),
-        (SERVER | {"ready": "http:8123"}, {}, "port 8123"),
+        (SERVER | {"port": 8123}, {}, "port 8123; remove the key `port` from"),
+        (SERVER | {"ready": "http:8123"}, {}, "port 8123; use {port}"),
         (SERVER | {"ready": "tcp:127.0.0.1:8123"}, {}, "port 8123"),
         (SERVER, {"host": "tcp://localhost:8123"}, "port 8123"),
-        ({"kind": "raft", "nodes": 1, "ports": [8123]}, {}, "port 8123"),
+        ({"kind": "raft", "nodes": 1, "ports": [8123]}, {}, "port 8123; remove the key `ports` from"),
         (SERVER | {"data": "../shared"}, {}, "shared"),
         (SERVER, {"faults": ({"kind": "command", "command": "true", "at": "1s"},)}, "`command`"),
     ],

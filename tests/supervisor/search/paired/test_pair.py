@@ -7,6 +7,7 @@ import pytest
 
 from swarmproof.records.pairing import PairOrders
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.report.comparison.change import Shortage
 from swarmproof.report.comparison.gate import KEPT
 from swarmproof.report.comparison.sequential import Look
 from swarmproof.supervisor.search.paired import pair
@@ -57,3 +58,15 @@ def test_an_answer_from_before_the_turns_does_not_end_them(lead, in_turns):
 def test_filled_cores_without_turns_are_recorded(lead, course, is_steady):
     length_s, pairing = lead(Look(KEPT), course, is_steady=is_steady)
     assert (length_s, pairing.in_turns, pairing.turns_prevented_by) == (10, False, course or "a long ramp")
+
+
+@pytest.mark.parametrize(("factor", "is_told"), [(4, False), (30, True)])
+def test_a_load_that_is_far_too_thin_is_told_once(tmp_path, monkeypatch, factor, is_told):
+    build, said = Mock(own_course=""), []
+    build.base.plan.load = Mock(run_time=120, users=10, schedule=lambda: None)
+    monkeypatch.setattr(pair, "time", SimpleNamespace(monotonic_ns=lambda: 40 * 10**9))
+    leader = pair.Pair([build], tmp_path, [], said.append, print, in_turns=False)
+    for _ in range(3):
+        leader._warn_if_thin(Mock(shortage=lambda: Shortage("GET /a", 20, factor, False)))
+    assert sum("use -t 20m, or -u 40 -t 5m" in line for line in said) == is_told
+    assert all(len(line) <= 120 for line in said)
