@@ -1,36 +1,35 @@
-// Shortens long texts and the table of changes until they fit on the first screen, and offers them in full.
+// Shortens long texts and the table of requests until they fit on the first screen, and offers the texts in full.
 "use strict";
 {
   const FEWEST_ROWS = 4, MOST_ROWS = 10;
   const screen = document.getElementById("first-screen"), button = document.getElementById("full-text");
-  const rows = [...screen.querySelectorAll("#changes > :not(#queries) tbody tr")], allRows = document.getElementById("all-rows");
-  const showRows = number => rows.forEach((row, place) => row.classList.toggle("further", place >= number));
+  const box = screen.querySelector("#changes > .table"), rows = box?.querySelector("tbody").rows ?? [];
+  // Half of the next row shows that the table scrolls.
+  function showRows(number) {
+    const next = rows[number], total = box?.querySelector("tfoot")?.offsetHeight ?? 0;
+    box?.style.setProperty("--height", next ? `${next.offsetTop + 11 + total}px` : "none");
+  }
   // The servers' figures lengthen the screen, and take no room from the rest.
   const extraPx = () => [...screen.querySelectorAll("#query-charts, #queries")].reduce((sum, part) => sum + part.offsetHeight, 0);
   const fits = () => screen.offsetHeight - extraPx() <= Math.max(innerHeight, 720);
   const fit = () => {
-    if (screen.matches(".full, .all-rows")) return;
-    let shown = FEWEST_ROWS;
-    showRows(shown);
+    if (screen.matches(".full")) return;
     // In a narrow window the parts are stacked, and cannot all fit.
-    for (const lines of matchMedia("(min-width:1100px)").matches ? [5, 4, 3, 2, 1] : [4]) {
+    const isWide = matchMedia("(min-width:1100px)").matches;
+    let shown = isWide ? FEWEST_ROWS : MOST_ROWS;
+    showRows(shown);
+    for (const lines of isWide ? [5, 4, 3, 2, 1] : [4]) {
       screen.style.setProperty("--lines", lines);
       if (fits()) break;
     }
     do showRows(++shown); while (shown <= MOST_ROWS && fits());
     showRows(--shown);
     button.hidden = ![...screen.querySelectorAll(".clamp")].some(text => text.scrollHeight > text.clientHeight + 1);
-    if (allRows) allRows.hidden = rows.length <= shown;
   };
-  function toggles(control, state, more, less) {
-    control.textContent = more;
-    control.addEventListener("click", () => {
-      control.textContent = screen.classList.toggle(state) ? less : more;
-      fit();
-    });
-  }
-  toggles(button, "full", "Show the full text", "Shorten the text");
-  if (allRows) toggles(allRows, "all-rows", `Show all ${rows.length} rows`, "Show fewer rows");
+  button.addEventListener("click", () => {
+    button.textContent = screen.classList.toggle("full") ? "Shorten the text" : "Show the full text";
+    fit();
+  });
   addEventListener("resize", fit);
   fit();
 }
