@@ -34,6 +34,11 @@ class System:
     login_s: float = 0.0
     #: Once a request has waited for so long, it has a third of its speed until it is restarted.
     collapse_s: float = math.inf
+    #: The collapse takes two of three threads instead, so that a light load is as quick as before.
+    loses_threads: bool = False
+    #: Nobody restarts it between runs.
+    is_external: bool = False
+    has_collapsed: bool = False
     #: A run is INVALID if its load was ever higher, or ends when it is.
     invalid_above: float = math.inf
     ends_above: float = math.inf
@@ -56,6 +61,7 @@ class SimulatedLoad:
         self._events, self._order, self._running = [], itertools.count(), []
         self._idle, self._waiting, self._service_s = deque(), deque(), 1 / system.capacity
         self.logins = 0
+        system.has_collapsed &= system.is_external
         self._set_users(users)
         if goal.by_rate:
             self._at(self._now_s, self._arrive)
@@ -123,10 +129,12 @@ class SimulatedLoad:
             self._send(user, "GET /", self._now_s, self._service_s)
 
     def _send(self, user, name, due_s, takes_s):
-        if self._free_s - self._now_s > self._system.collapse_s:
-            self._service_s = 3 / self._system.capacity
-        self._free_s = max(self._free_s, self._now_s) + takes_s
-        self._at(self._free_s if takes_s else self._now_s, self._reply, user, name, due_s, self._now_s)
+        system = self._system
+        system.has_collapsed |= self._free_s - self._now_s > system.collapse_s
+        lost_s = 2 * takes_s * system.has_collapsed
+        self._free_s = max(self._free_s, self._now_s) + takes_s + lost_s
+        reply_s = self._free_s - lost_s * system.loses_threads
+        self._at(reply_s if takes_s else self._now_s, self._reply, user, name, due_s, self._now_s)
 
     def _reply(self, user, name, due_s, sent_s):
         if is_login := name == "POST /login":
@@ -156,7 +164,9 @@ def simulate(base, monkeypatch, system, threshold, by):
     monkeypatch.setattr(SeriesTrial, "reservations", [])
     goal = read_goal(base, CapacityOptions([threshold], [], by, None, None, 5000, "1s", "4s"))
     series = RunSeries("capacity", base, SeriesSettings(base.folder / "runs", quiet=True))
-    return series, CapacityFinder(series, goal), loads
+    finder = CapacityFinder(series, goal)
+    finder._is_ours = not system.is_external
+    return series, finder, loads
 
 
 def search(*arguments):

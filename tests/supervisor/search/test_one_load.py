@@ -123,6 +123,51 @@ def test_a_service_that_an_overload_leaves_slow_is_started_anew(base, monkeypatc
     assert len(loads) > 1
 
 
+@pytest.mark.parametrize(("capacity", "loses_threads"), [(40, False), (40, True), (57, False)])
+def test_a_system_that_never_regains_a_load_has_not_recovered(base, monkeypatch, capacity, loses_threads):
+    system = System(capacity, collapse_s=0.2, loses_threads=loses_threads, is_external=True)
+    result, finder, _ = search(base, monkeypatch, system, "p99 < 600ms", "rate")
+    assert (result["recovers"], result["confirmed"], result["exit_code"]) == (False, False, 2)
+    assert (result["noisy_levels"], result["capacity_per_s"]) == ([], pytest.approx(20, rel=0.05))
+    assert result["upper_per_s"] > capacity
+    assert (finder.steps[-1].outcome, finder.steps[-1].trial.number) == ("failed", 2)
+
+
+def test_a_restart_gives_the_capacity_after_a_collapse_that_no_drain_shows(base, monkeypatch):
+    result, finder, _ = search(base, monkeypatch, System(40, collapse_s=0.2, loses_threads=True), "p99 < 600ms", "rate")
+    assert (result["recovers"], result["confirmed"], result["exit_code"]) == (False, True, 0)
+    assert result["capacity_per_s"] == pytest.approx(40, rel=0.05)
+    assert 20 not in result["noisy_levels"]
+    assert finder.restarts == [finder.lost_load]
+
+
+@pytest.mark.parametrize("is_external", [False, True])
+@pytest.mark.parametrize(("failures", "share"), [(1, 1), (3, 1), (1, 0.5)])
+def test_a_load_that_fails_by_chance_stays_noisy(base, monkeypatch, is_external, failures, share):
+    """The first confirmations fail, with that share of their throughput."""
+    measure, failed = LoadStepper.measure, []
+
+    def fail(step):
+        step.breaches, step.doubt = [Breach("p99 < 600ms", "p99 is 700 ms")], ""
+        step.throughput_per_s = share * step.level
+
+    def unlucky(*arguments, **named):
+        step = measure(*arguments, **named)
+        if step.purpose == "confirm" and len(failed) < failures:
+            failed.append(step)
+            fail(step)
+        return step
+
+    monkeypatch.setattr(LoadStepper, "measure", unlucky)
+    series, finder, _ = simulate(base, monkeypatch, System(20.2, is_external=is_external), "p99 < 600ms", "rate")
+    finder.search()
+    for step in failed:  # the end of the load has read them again
+        fail(step)
+    result = CapacityResult(finder, series).summary().data
+    assert (result["confirmed"], result["noisy_levels"], finder.restarts) == (True, [20], [])
+    assert result["recovers"] is not False
+
+
 @pytest.mark.parametrize(("flaw", "exit_code"), [("invalid_above", 1), ("ends_above", 0)])
 def test_separate_runs_find_the_load_that_spoils_a_run(base, monkeypatch, flaw, exit_code):
     result, finder, _ = search(base, monkeypatch, System(100, **{flaw: 50}), "p99 < 200ms", "rate")

@@ -3,6 +3,7 @@
 import math
 from collections.abc import Iterator
 from contextlib import contextmanager
+from itertools import takewhile
 from typing import Final
 
 from swarmproof.core.exit_codes import EXIT_HARNESS
@@ -46,6 +47,10 @@ class SearchStuck(Exception):
     """The search cannot go on; the text says why."""
 
 
+class _Restarted(Exception):
+    """The bracket has steps of services that had collapsed, so the search begins again."""
+
+
 def _is_slower(after: CapacityStep, before: CapacityStep, *, by_rate: bool) -> bool:
     """Whether even quick requests take clearly longer after an overload than before it, and no queue explains that."""
     if not (after.p50_s and before.p50_s) or after.quick_s < _SLOWER * before.quick_s + _NOTICEABLE_S:
@@ -62,8 +67,10 @@ class CapacityFinder:
         self.steps: list[CapacityStep] = []
         self.bracket: Bracket[CapacityStep] = Bracket(self._measure, whole=not goal.by_rate)
         self.recovery: OverloadRecovery | None = None
-        #: Why a system that we did not start failed under light load after an overload.
+        #: Why a system that we did not start still failed after an overload.
         self.still_failing = ""
+        #: Which load a plan's services no longer carried after an overload.
+        self.lost_load = ""
         self._failover_s: int | None = None
         self._stepper: LoadStepper | None = None
         #: Otherwise each step has a run of its own.
@@ -122,8 +129,14 @@ class CapacityFinder:
             start = min(FIRST_RATE_PER_S, goal.max_rate_per_s)
         else:  # nobody knows yet how many requests a user sends
             start = min(goal.max_users, 1 if goal.max_rate_per_s < MAX_RATE_PER_S else FIRST_USERS)
-        self.bracket.search(start)
-        self.test_overload()
+        try:
+            self.bracket.search(start)
+        except _Restarted:
+            self._shares_load = False  # a drain does not show this collapse, so each step gets new services
+            self.bracket = Bracket(self._measure, whole=self.bracket.whole)
+            self.bracket.search(start)
+        if not self.lost_load:
+            self.test_overload()
 
     def _find_without(self, revoked: CapacityStep) -> None:
         """The end of the shared load has shown a problem, but not which step had it. Separate runs can tell."""
@@ -145,9 +158,67 @@ class CapacityFinder:
             raise TargetError(trial.reason)
 
     def _measure(self, level: float, confirming: bool) -> CapacityStep:
-        purpose = CONFIRM if confirming else SEARCH
+        step = self._drained_step(level, CONFIRM if confirming else SEARCH)
+        if earlier := self._pass_and_overload_before(step):
+            self._check_collapse(step, *earlier)
+        return step
+
+    def _pass_and_overload_before(self, step: CapacityStep) -> tuple[CapacityStep, CapacityStep] | None:
+        """Return them if the step failed at a load that had passed, and the system is clearly worse than it was then.
+
+        Near the capacity, a load may fail several times by chance, but with much the same throughput and speed.
+        """
+        if step.outcome != "failed":
+            return None
+        drain: CapacityStep | None = None
+        since: list[CapacityStep] = []
+        for before in reversed(self.steps):
+            if self._is_ours and before.trial is not step.trial:
+                break
+            if before.purpose == DRAIN:
+                drain = drain or before
+            elif not before.passed:
+                since.insert(0, before)
+            elif before.level >= step.level:
+                overload = next((one for one in since if one.level > before.level), None)
+                is_slower = drain and drain.passed and _is_slower(drain, before, by_rate=self.goal.by_rate)
+                is_worse = is_slower or CLEAR_OVERLOAD * step.throughput_per_s < before.throughput_per_s
+                return (before, overload) if overload and is_worse else None
+        return None
+
+    def _check_collapse(self, step: CapacityStep, carried: CapacityStep, overload: CapacityStep) -> None:
+        """Repeat the failed step. Errors: SearchStuck or _Restarted if the system has not recovered."""
+        restarts = len(self.restarts)
+        again = self._drained_step(step.level, SEARCH, in_new_run=not self._is_ours)
+        if self._is_ours and again.trial is not step.trial:  # then only a pass shows that the overload was the cause
+            has_collapsed = again.passed and len(self.restarts) > restarts
+        else:
+            has_collapsed = again.outcome == "failed"
+        if not (has_collapsed and carried.passed):
+            return
+        for later in takewhile(lambda one: one is not overload, reversed(self.steps)):
+            later.is_after_collapse = not self._is_ours or later.trial is step.trial
+        high, low, passed = (level_text(self.goal, one.level) for one in (overload, step, carried))
+        lost = f"after {high}, it kept failing at {low}, although {passed} had passed before"
+        if not self._is_ours:
+            self.bracket.passing, self.bracket.failing = carried, overload
+            raise SearchStuck(lost)
+        self.lost_load = lost
+        if again.trial is step.trial:
+            self._restart(lost)
+        self._end_load()
+        raise _Restarted
+
+    def _restart(self, why: str) -> None:
+        self.restarts.append(why)
+        self._series.say(f"     restart: {why}")
+        self._end_load()
+
+    def _drained_step(self, level: float, purpose: str, *, in_new_run: bool = False) -> CapacityStep:
         with self._ending_on_error():
             self._drain()
+            if in_new_run:
+                self._end_load()
             step = self._step(level, purpose)
             while self._users.raise_after(step):
                 fewer, step = step, self._step(level, purpose)
@@ -242,9 +313,7 @@ class CapacityFinder:
             if quicker and step.passed:
                 now, before = (in_words(one.p50_s or 0) for one in (step, quicker))
                 state = f"met the limits, but with a median of {now} instead of {before}"
-            self.restarts.append(f"after {level_text(self.goal, last.level)}, it {state}")
-            self._series.say(f"     restart: {self.restarts[-1]}")
-            self._end_load()
+            self._restart(f"after {level_text(self.goal, last.level)}, it {state}")
         elif not step.passed:
             if not (step := self._drain_at(lightest.level, DRAIN_WITHIN_S)).passed:
                 raise SearchStuck(f"at {level_text(self.goal, lightest.level)}, which passed before, {step.reason}")

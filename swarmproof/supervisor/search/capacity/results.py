@@ -40,7 +40,7 @@ class CapacityResult:
         self._finder, self._series, self._goal = finder, series, finder.goal
         self._passing, self._failing = finder.bracket.passing, finder.bracket.failing
         #: A drain is too short to show that a load can be carried.
-        self._measured = [step for step in finder.steps if step.purpose != DRAIN]
+        self._measured = [step for step in finder.steps if step.purpose != DRAIN and not step.is_after_collapse]
         has_passed = self._passing is not None and self._passing.passed  # the end of its run can take that away
         if not has_passed:
             highest = self._failing.level if self._failing else math.inf
@@ -268,6 +268,8 @@ class CapacityResult:
         finder = self._finder
         if finder.still_failing:
             return None if finder.steps[-1].doubt else False
+        if finder.lost_load:
+            return False
         return finder.recovery.recovers if finder.recovery else None
 
     def _overload_text(self) -> str:
@@ -275,6 +277,8 @@ class CapacityResult:
         if self._finder.still_failing:
             answer = "unknown" if self._recovers() is None else "does not recover"
             return f"{answer}, so the search had to stop: {self._finder.still_failing}"
+        if self._finder.lost_load:
+            return f"does not recover: {self._finder.lost_load}"
         if recovery is None:
             return "not tested" + (
                 ": the system's limit was not reached" if self._at_least and self._is_confirmed else ""

@@ -108,6 +108,8 @@ class CapacityStep:
     seconds: tuple[int, int] = (0, 0)
     #: Whether the load ended by itself before the step did.
     is_cut: bool = False
+    #: Whether the system had not recovered from an overload, so that the step says nothing about its capacity.
+    is_after_collapse: bool = False
     label: str = ""
     #: A plan with only this step.
     plan: Path | None = None
