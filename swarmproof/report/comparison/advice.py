@@ -1,10 +1,10 @@
 """What to do about an inconclusive comparison: the load that would decide it, or the limit that it does confirm."""
 
 import math
-import shlex
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from swarmproof.core.portable import system
 from swarmproof.core.units import NS_PER_S
 from swarmproof.report.comparison.change import KEPT, UNKNOWN, Change, Objection, Outcome, Shortage, read_change
 from swarmproof.report.comparison.estimates import LEAST_PAIRED
@@ -76,7 +76,7 @@ def _confirmed_margin(change: Change, found: Outcome, base: Contents, run: Conte
     (confirmed,) = judge_changes([wider], base, run)
     if confirmed.outcome != KEPT:
         return ""
-    passes = f"--fail-if {shlex.quote(wider.text)} passes"
+    passes = f"--fail-if {system.quote(wider.text)} passes"
     if change.above and change.statistic.is_ordered and any(one.outcome == KEPT for one in confirmed.names):
         return f"these runs show that no compared name is more than {percent:g}% slower: {passes}"
     return f"with these runs, {passes}"
