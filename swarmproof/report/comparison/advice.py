@@ -27,7 +27,7 @@ def next_steps(changes: Sequence[Change], outcomes: Sequence[Outcome], base: Con
         return
     load, is_paired = run.info.load, timing_of(base, run) is not Timing.SEPARATE
     length_s = (load.end_ns - load.start_ns) / NS_PER_S if load.end_ns and load.start_ns else 0.0
-    users = None if load.rate else load.target_users or load.users
+    users = None if load.rate else round(load.target_users or load.users or 0)
     for change, found in zip(changes, outcomes, strict=True):
         if found.outcome != UNKNOWN or found.shortage is None:
             continue
