@@ -7,6 +7,9 @@ import os
 from typing import Final
 
 DETAILS_VARIABLE: Final = "SWARMPROOF_DETAILS"
+#: Where to find what a sentence leaves out. A page has all that the option prints.
+WITH_OPTION: Final = "(--details)"
+FURTHER_DOWN: Final = "(see below)"
 
 
 def wants_details() -> bool:

@@ -34,19 +34,21 @@ from swarmproof.report.ledgers import EDIT_COLUMNS, LEDGER_COLUMNS, edit_rows, l
 from swarmproof.report.published.lines import Line, answer_lines, detail_lines, public
 from swarmproof.report.terminal import printable
 from swarmproof.report.text.closing import LABEL_WIDTH
-from swarmproof.report.topics.breakdown import NO_CLASSES, class_table, stage_table
+from swarmproof.report.topics.breakdown import NO_CLASSES, SHARED_SECONDS, class_table, stage_table
 from swarmproof.report.topics.elections import BRIEF_ELECTIONS, election_table, worst
 from swarmproof.report.topics.generator import lateness_text
 from swarmproof.report.topics.metrics import left_out, metric_table, selected
 from swarmproof.report.topics.queries import QueriesView, queries_view
 from swarmproof.report.topics.races import RACE_COLUMNS, Race, races_of
-from swarmproof.report.topics.table import percentile_table
+from swarmproof.report.topics.table import folding_text, percentile_table
 from swarmproof.report.wording import encodable
 
 #: Operations in a table, the busiest first: a comment has room for some 65,000 characters.
 MOST_OPERATIONS: Final = 40
 #: A limit of a comparison has the figures of so many names.
 _MOST_NAMES: Final = 5
+#: What no Markdown gives a meaning within a line. A dot before a letter could make a link, as in `www.example.com`.
+_INERT: Final = re.compile(r"(?:[^\W_]|[ ,/%()+×→–≈≥-]|\.(?!\w)|(?<=\d)\.)*+")
 
 
 def write_markdown(path: Path, text: str) -> None:
@@ -72,6 +74,7 @@ def run_markdown(contents: Contents) -> str:
         table(*percentile_table(store, [*names[:MOST_OPERATIONS], None] if names[1:] else names)),
         _left_out(len(names)),
         inline(lateness_text(store, public)),
+        folding_text(store),
         *_breakdown(contents.breakdown),
         table(*split.table()) if (split := split_of(contents.run)) else "",
         *_elections(contents.elections),
@@ -97,6 +100,7 @@ def _changes(grid: Grid) -> list[str]:
         f"#### What got worse? ({' → '.join(grid.phases)} the faults)",
         table(["request or task", "largest change", *grid.titles], _rows(grid)),
         and_more(len(grid.lines) - MOST_OPERATIONS, after=" in the HTML report"),
+        grid.note,
         "#### The whole run",
     ]
 
@@ -129,6 +133,7 @@ def _breakdown(breakdown: Breakdown) -> list[str]:
         f"There are no figures by class, because {NO_CLASSES}." * breakdown.lacks_classes,
         table(*stage_table(breakdown.stages[:MAX_STAGES])),
         and_more(len(breakdown.stages) - MAX_STAGES, after=f" stages{in_report}"),
+        f"Note: {SHARED_SECONDS}." * bool(breakdown.stages),
     ]
 
 
@@ -224,12 +229,12 @@ def _table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
     lines = [f"| {' | '.join([inline(row[0]), *(plain(cell) for cell in row[1:])])} |" for row in rows]
     if not lines:
         return ""
-    return "\n".join([f"| {' | '.join(head)} |", f"|{'---|' * len(head)}", *lines])
+    return "\n".join([f"| {' | '.join(map(plain, head))} |", f"|{'---|' * len(head)}", *lines])
 
 
 def plain(text: str) -> str:
     """Figures and our own words; whatever has another sign in it is taken for somebody's text."""
-    return text if re.fullmatch(r"[\w .,/%()+×→–-]*", text) else inline(text)
+    return text if _INERT.fullmatch(text) else inline(text)
 
 
 def fenced(lines: Iterable[str]) -> str:

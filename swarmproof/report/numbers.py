@@ -3,8 +3,13 @@
 import math
 import time
 from collections.abc import Iterable
+from typing import Final
 
 from swarmproof.records.measurements.latency import Summary
+
+#: Before a figure in a table: it is an estimate, or a lower bound.
+ABOUT: Final = "≈"
+AT_LEAST: Final = "≥"
 
 
 def duration(time_us: float, gap: str = " ") -> str:

@@ -14,6 +14,7 @@ from collections.abc import Callable
 from dataclasses import asdict, dataclass, replace
 from typing import Any, Final
 
+from swarmproof.core.details import WITH_OPTION
 from swarmproof.core.exit_codes import EXIT_VALID
 from swarmproof.core.listing import name_some, some_clauses
 from swarmproof.core.portable import system
@@ -141,19 +142,19 @@ class Summary:
         return asdict(self) | {"remarks": [remark._asdict() for remark in self.remarks]}
 
 
-def summary_of(contents: Contents) -> Summary:
-    """Word the result of a run. A history file has only `contents.verdict`."""
+def summary_of(contents: Contents, details: str = WITH_OPTION) -> Summary:
+    """Word the result of a run. A history file has only `contents.verdict`. `details` points to what is left out."""
     result = contents.result
     if result.decision is None:
-        return _without_verdict(contents, result)
-    return _Writer(contents, result, result.decision).summary()
+        return _without_verdict(contents, result, details)
+    return _Writer(contents, result, result.decision).summary(details)
 
 
-def _without_verdict(contents: Contents, result: Result) -> Summary:
+def _without_verdict(contents: Contents, result: Result, details: str) -> Summary:
     texts = dict.fromkeys(Question, "not checked") | {REPLIES: clients_text(contents, Value.NOT_ASKED)}
     rows = tuple(Row(LABELS[question], question, Value.UNKNOWN, text) for question, text in texts.items())
     reason = next(iter(contents.notes), "verdict.json has no verdict")
-    remarks = tuple(remark for remark in remarks_of(contents, result) if remark.text != reason)
+    remarks = tuple(remark for remark in remarks_of(contents, result, (), details) if remark.text != reason)
     step = f"swarmproof check {system.quote(str(contents.run.path))}"
     return Summary(result.headline, result.colour, reason, rows, (step,), remarks)
 
@@ -167,7 +168,7 @@ class _Writer:
         self._invariants = [repr(name) for check in self._stored.checks if (name := check.facts.invariant) is not None]
         self._stated: set[str] = set()
 
-    def summary(self) -> Summary:
+    def summary(self, details: str) -> Summary:
         result, decision = self._result, self._decision
         reason = self._why_valid() if result.exit_code == EXIT_VALID else self._state(decision.problems[0])
         if death := result.fatal_exit:  # its sentence ends with a line of the log, which need not be the cause
@@ -187,8 +188,10 @@ class _Writer:
         untold = [found for found in (*decision.problems, *decision.noted) if found.sentence not in self._stated]
         untold = [found for found in untold if found.effect in FAILING or not clients.startswith(found.sentence)]
         advice = steps_of(decision, self._contents) or [suggestion(self._contents, decision)]
-        steps = tuple(redact(completed(step, self._contents)) for step in with_overload(advice, self._contents))
-        remarks = tuple(remarks_of(self._contents, result, untold))
+        steps = tuple(
+            redact(completed(step, self._contents, details)) for step in with_overload(advice, self._contents)
+        )
+        remarks = tuple(remarks_of(self._contents, result, untold, details))
         waiting = waiting_of(self._contents)
         where = (redact(waiting_text(waiting)), waiting.service, waiting.place) if waiting else ("", "", "")
         causes = limit_example_text(self._contents), split_text(self._contents.run), overload_line(self._contents)

@@ -1,6 +1,8 @@
-"""Renders the templates in `templates/`. Every value is escaped unless it is `Markup` or marked `|safe`."""
+"""Renders the templates in `templates/`. Every value is escaped unless it is `Markup` or marked `|safe`.
 
-import re
+A sentence is plain text here, as it is in the console. It may quote the user, so no filter looks for markup in it.
+"""
+
 from typing import Final
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
@@ -8,13 +10,6 @@ from markupsafe import Markup
 
 from swarmproof.report.numbers import count, some
 from swarmproof.report.wording import encodable
-
-
-def _prose(text: str) -> Markup:
-    """Escape a sentence, and show what it has between backticks as code. The page has what --details prints."""
-    parts = enumerate(re.split("`([^`]+)`", text.replace("(--details)", "(see below)")))
-    return Markup().join(Markup("<code>{}</code>").format(part) if place % 2 else part for place, part in parts)
-
 
 TEMPLATES: Final = Environment(
     loader=PackageLoader("swarmproof.report"),
@@ -25,7 +20,7 @@ TEMPLATES: Final = Environment(
     auto_reload=False,
     optimized=False,  # most templates are rendered once, so compiling them is the larger cost
 )
-TEMPLATES.filters.update(number=count, some=some, prose=_prose)
+TEMPLATES.filters.update(number=count, some=some)
 # The default sorts keys, but the charts list their series in the order given.
 TEMPLATES.policies["json.dumps_kwargs"] = {"separators": (",", ":")}
 

@@ -34,8 +34,7 @@ def answer_lines(live: LiveRun, now: LiveVerdict) -> list[AnswerLine]:
     lines += [AnswerLine("split", "Split", "", summary.split)] * bool(summary.split)
     lines += [_answer(row.question, row.shown_value, row.text) for row in summary.rows]
     others = [*summary.remarks[:_MAX_REMARKS], *(("next", step) for step in summary.next_steps)]
-    lines += [AnswerLine(label, label.capitalize(), "", text) for label, text in others]
-    return [line._replace(text=line.text.replace("(--details)", "(see below)")) for line in lines]
+    return lines + [AnswerLine(label, label.capitalize(), "", text) for label, text in others]
 
 
 def _answer(question: Question, value: str, text: str) -> AnswerLine:

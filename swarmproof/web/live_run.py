@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 from gevent.lock import RLock
 from locust.runners import STATE_MISSING
 
+from swarmproof.core.details import FURTHER_DOWN
 from swarmproof.core.exit_codes import EXIT_VALID
 from swarmproof.judge.outages.recovery import RecoveryTime
 from swarmproof.load.locust_adapter.environment.parts import runner_of
@@ -350,7 +351,7 @@ class LiveRun:
             contents.hops = self._files.read(run, HOPS_JSONL, read_hops)
         contents.failure_examples = self.examples()
         contents.violations = dict(self.violations()[0])
-        return summary.summary_of(contents)
+        return summary.summary_of(contents, FURTHER_DOWN)
 
     def _contents(self, run: RunDirectory) -> Contents:
         """Use the histograms in memory: reading those of a long run again would block this process."""

@@ -76,7 +76,7 @@ def test_a_loss_is_told_in_the_stores_words(lost: RunDirectory) -> None:
     (line,) = [line for line in render_report(lost).splitlines() if line.startswith("detail")]
     assert line == f"detail  {GONE} `sync = 'ANY 1 (n1)'` prevents it. See {PAGE}"
     page = render_html(read_contents(lost))
-    assert f'<p class="explanation">{GONE} <code>sync = ' in page
+    assert f'<p class="explanation">{GONE} `sync = ' in page
     assert re.search(r'<a href="https://store.example/a\?b&amp;c">', page)
 
 

@@ -36,12 +36,12 @@ pytestmark = pytest.mark.usefixtures("without_details")
 @pytest.mark.parametrize(
     ("during", "ending"),
     [
-        (lambda _: (MS, FAILED), "failed in 100% of its requests that ended during the fault"),
+        (lambda _: (MS, FAILED), "failed in about 100% of its requests that ended during the fault"),
         (lambda at_ns: (114_500 * MS - at_ns, OK), "took up to 4.00 s during the fault (64.0 ms before)"),
         (lambda _: (241 * MS, OK), "was 3.8 times slower during the fault (p50 241 ms, against 64.0 ms before)"),
         (
             lambda at_ns: (MS, FAILED) if at_ns % S else (70 * MS, OK),
-            "failed in 90% of its requests that ended during the fault",
+            "failed in about 90% of its requests that ended during the fault",
         ),
     ],
     ids=["refused", "paused", "slow", "mostly refused"],

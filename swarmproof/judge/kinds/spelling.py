@@ -14,6 +14,7 @@ import shlex
 from typing import Final, NamedTuple
 
 from swarmproof.core.portable import system
+from swarmproof.judge.kinds.own_words import OwnWords
 from swarmproof.records.run.invocation import Way
 from swarmproof.records.run.run_info import RunInfo
 
@@ -59,17 +60,19 @@ QUOTED: Final = r"""(?:'[^']*'|"(?:[^"\\]|\\.)*")+"""
 #: A command in backticks is complete, and `(--details)` only marks what is left out. A value is quoted, a number, or
 #: the name of a tolerance or of an acknowledgement.
 _MENTION: Final = re.compile(
-    rf"`[^`]*`|\(--details\)|(?<![\w-])(?P<flag>{'|'.join(OPTIONS)})(?![\w-])"
+    rf"`(?:[^`]*`)?|\(--details\)|(?<![\w-])(?P<flag>{'|'.join(OPTIONS)})(?![\w-])"
     rf"(?: (?P<value>{QUOTED}|\d+s?\b|(?<=--workers )auto\b|(?<=--ack )(?:raw|framed|any)\b|"
     rf"(?<=--tolerate )[\w-]+(?:\{{\S*\}})?))?"
 )
 
 
-def spell_options(advice: str, info: RunInfo) -> str:
-    """Return advice with the options of the way in which this run was started."""
-    return _MENTION.sub(
-        lambda found: spell_option(found["flag"], found["value"] or "", info) if found["flag"] else found[0], advice
-    )
+def spell_options(advice: str, info: RunInfo, own: OwnWords | None = None) -> str:
+    """Return advice with the options of the way in which this run was started. `own` knows the names in it."""
+
+    def spelled(found: re.Match[str]) -> str:
+        return spell_option(found["flag"], found["value"] or "", info) if found["flag"] else found[0]
+
+    return (own or OwnWords()).replace(_MENTION, spelled, advice)
 
 
 def spell_option(flag: str, value: str, info: RunInfo) -> str:

@@ -95,17 +95,19 @@ class TaskTimes:
 
     def __init__(self) -> None:
         self._names: set[str] = set()
+        #: The names of which some runs were not timed. Their times are estimates.
+        self.sampled: set[str] = set()
         self._pages = Pages()
         self._quick_failures = QuickFailures()
 
-    def add(self, rows: Iterable[Sequence[Any]], shift_s: int = 0) -> None:
-        """Add the rows of a delta. Errors: ValueError, TypeError."""
-        for task in task_rows(rows, shift_s):
-            if task.scope.is_of_function:
-                self._names.add(task.name)
-                row = task.ends, task.durations, NO_TIMES
-                self._pages.add(task.name, task.second, row)
-                self._quick_failures.add(task.name, row)
+    def add(self, task: TaskRow) -> None:
+        if task.scope.is_of_function:
+            self._names.add(task.name)
+            if task.is_sampled:
+                self.sampled.add(task.name)
+            row = task.ends, task.durations, NO_TIMES
+            self._pages.add(task.name, task.second, row)
+            self._quick_failures.add(task.name, row)
 
     def names(self) -> list[str]:
         return sorted(self._names)
@@ -115,7 +117,7 @@ class TaskTimes:
         return TaskEnds(*outcomes_of(row[0] for _, rows in seconds for row in rows))
 
     def durations(self, name: str, start_s: int | None = None, end_s: int | None = None) -> Histogram:
-        """Return those of the completed and failed tasks. At high rates they are a weighted sample."""
+        """Return those of the completed and failed tasks. They are a weighted sample if the name is `sampled`."""
         seconds = self._pages.by_second([name], start_s, end_s)
         return HistogramSum(row[1] for _, rows in seconds for row in rows).histogram()
 

@@ -5,11 +5,13 @@ from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import Final
 
+from swarmproof.core.details import WITH_OPTION
 from swarmproof.core.listing import name_some
 from swarmproof.core.message import GENERATOR_LOG, RUN_LOGS, SEE_EXAMPLES, SEE_REQUESTS, SERVER_LOG, WORKER_LOG
 from swarmproof.core.portable.text import shell_command
 from swarmproof.judge.answers import Decision
 from swarmproof.judge.finding import Finding
+from swarmproof.judge.kinds.own_words import OwnWords
 from swarmproof.judge.kinds.spelling import spell_options
 from swarmproof.judge.kinds.table import kind_of
 from swarmproof.judge.questions import LIMITS, RECOVERY
@@ -33,21 +35,32 @@ _FOLDERS: Final = {GENERATOR_LOG: "locust", WORKER_LOG: "locust-worker"}
 _LOGS_NAMED: Final = 5
 
 
-def completed(step: str, contents: Contents) -> str:
+def completed(step: str, contents: Contents, details: str = WITH_OPTION) -> str:
     """Return a step that can be followed as it is written, in the way of running that made the run."""
-    findings = _findings_with(step, contents)
+    own, findings = OwnWords(_names_in(contents)), _findings_with(step, contents)
     servers = servers_of_findings(findings, contents) or []
     concerned = _concerned(findings, servers, contents)
-    step = with_slowest(_following_from_waiting(step, contents), contents)
-    step = step.replace(SERVER_LOG, _log_of_outside(servers))
-    if SEE_EXAMPLES in step and not contents.failure_examples:
-        step = step.replace(f"{SEE_EXAMPLES}, or run ", "run ").replace(SEE_EXAMPLES, SEE_REQUESTS)
+    step = with_slowest(_following_from_waiting(step, contents, own), contents)
+    step = own.replace(SERVER_LOG, _log_of_outside(servers), own.replace(WITH_OPTION, details, step))
+    if not contents.failure_examples:
+        step = own.replace(SEE_EXAMPLES, SEE_REQUESTS, own.replace(f"{SEE_EXAMPLES}, or run ", "run ", step))
     if not _has_plan_file(contents):
-        step = step.replace("`claims`", "--claims")
-        if key := PLAN_KEY.search(step):
+        step = own.replace("`claims`", "--claims", step)
+        if key := own.search(PLAN_KEY, step):
             step += f" ({key[0]} {_where_key_belongs(contents)})"
-    step = _with_log_paths(spell_options(step, contents.info), concerned, contents)
-    return _COMMAND.sub(lambda found: f"{found[0]} {shell_command(_arguments(found[1], contents))}", step)
+    step = _with_log_paths(spell_options(step, contents.info, own), concerned, contents, own)
+    return own.replace(_COMMAND, lambda found: f"{found[0]} {shell_command(_arguments(found[1], contents))}", step)
+
+
+def _names_in(contents: Contents) -> set[str]:
+    """Return the user's names that advice can mention."""
+    store, decision = contents.latency.whole_run, contents.result.decision
+    names = {*contents.request_names, *store.tasks.names(), *store.evidence.load.classes, *contents.stored.ledgers}
+    names.update(metric.name for metric in store.metrics.all())
+    names.update(fault.target for fault in contents.faults)
+    for cause in decision.findings if decision else ():
+        names.update(found.subject for found in (cause, *cause.consequences))
+    return names | {str(contents.run.path)}
 
 
 def steps_of(decision: Decision, contents: Contents) -> list[str]:
@@ -77,14 +90,14 @@ def _advised(decision: Decision, contents: Contents) -> tuple[str, str]:
     return next((step for step in decision.next_steps if step in steps), ""), advice_for(waiting)
 
 
-def _following_from_waiting(step: str, contents: Contents) -> str:
+def _following_from_waiting(step: str, contents: Contents, own: OwnWords) -> str:
     """Put the advice in the place of a search in the log. How to decide or to accept the result stays."""
     if not step or (decision := contents.result.decision) is None:
         return step
     advised, advice = _advised(decision, contents)
     if not advice or step != advised:
         return step
-    return "; ".join([advice, *(part for part in step.split("; ") if SERVER_LOG not in part)])
+    return "; ".join([advice, *(part for part in own.split("; ", step) if not own.search(SERVER_LOG, part))])
 
 
 def _arguments(command: str, contents: Contents) -> list[str]:
@@ -115,7 +128,7 @@ def _where_key_belongs(contents: Contents) -> str:
     return "needs a plan file"
 
 
-def _with_log_paths(step: str, concerned: set[str], contents: Contents) -> str:
+def _with_log_paths(step: str, concerned: set[str], contents: Contents, own: OwnWords) -> str:
     """Replace the words for a log with its path. They stay if the run has no such log."""
     if "log" not in step:
         return step
@@ -123,12 +136,12 @@ def _with_log_paths(step: str, concerned: set[str], contents: Contents) -> str:
     sizes = {log.parent.name: log.stat().st_size for log in folder.glob("*/log") if log.is_file()}
     members = sizes.keys() & {member.name for target in contents.info.targets for member in target.members}
     concerned = members & concerned or members
-    step = step.replace("nodes/NAME/log", SERVER_LOG)  # in the verdicts of releases up to 0.5.0
+    step = own.replace("nodes/NAME/log", SERVER_LOG, step)  # in the verdicts of releases up to 0.5.0
     if sizes:
-        step = step.replace(RUN_LOGS, f"the logs in {folder}")
+        step = own.replace(RUN_LOGS, f"the logs in {folder}", step)
     for words, prefix in _FOLDERS.items():
         if names := [name for name in sizes.keys() - members if name.startswith(prefix)]:
-            step = step.replace(words, _paths(folder, names))
+            step = own.replace(words, _paths(folder, names), step)
     if not concerned:
         return step
     written = [name for name in concerned if sizes[name]]
@@ -139,7 +152,7 @@ def _with_log_paths(step: str, concerned: set[str], contents: Contents) -> str:
         where = f"the log of {min(labels)} ({where})"
     forms = SERVER_LOG, "the application's log", *(f"the log of {name}" for name in concerned | labels)
     pattern = rf"(?:{'|'.join(map(re.escape, sorted(forms, key=len, reverse=True)))})(?![\w-])"
-    return re.sub(pattern, lambda _: where if written else _own_logs(labels), step)
+    return own.replace(re.compile(pattern), where if written else _own_logs(labels), step)
 
 
 def _own_logs(names: Collection[str]) -> str:

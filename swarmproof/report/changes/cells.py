@@ -1,7 +1,8 @@
 """The table of changes as text, for the page and for Markdown."""
 
+import re
 from collections import defaultdict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Final, NamedTuple
 
 from swarmproof.judge.limit_language.limits import AFTER, BEFORE, DURING
@@ -9,9 +10,11 @@ from swarmproof.judge.limit_language.statistics import least_samples
 from swarmproof.report.changes.detection import NOTICEABLE_US, Change, Measure
 from swarmproof.report.changes.subjects import Kind
 from swarmproof.report.changes.table import ChangeTable, Figures, Row
-from swarmproof.report.numbers import count, duration, rate
+from swarmproof.report.numbers import ABOUT, AT_LEAST, count, duration, rate
 
 TAGS: Final = {Kind.TASK: "task", Kind.PUSH: "push", Kind.INTERVALS: "push interval"}
+_OF_SAMPLES: Final = f"{ABOUT} and {AT_LEAST} mark task times that come from a sample."
+_OF_SECONDS: Final = "Phases consist of whole seconds, so the figures during a fault are estimates."
 
 
 class Cell(NamedTuple):
@@ -35,6 +38,8 @@ class Grid(NamedTuple):
     titles: list[str]
     phases: list[str]
     lines: list[Line]
+    #: Which figures are estimates; "" if none is.
+    note: str = ""
 
 
 class _Group(NamedTuple):
@@ -57,6 +62,26 @@ def share_text(share: float) -> str:
     return "<1%" if 0 < share < 0.01 else ">99%" if 0.99 < share < 1 else f"{share:.0%}"
 
 
+def with_mark(row: Row, title: str, text: str) -> str:
+    """Mark the text of a cell below this title, if it is a time from a sample."""
+    if not row.is_sampled or text == "–":
+        return text
+    return f"{AT_LEAST if title == 'max' else ABOUT * bool(re.fullmatch(r'p[0-9.]+', title))}{text}"
+
+
+def note_on_samples(rows: Iterable[Row]) -> str:
+    return _OF_SAMPLES * any(row.is_sampled for row in rows)
+
+
+def failure_share(row: Row, phase: str, about: str) -> str:
+    """Return the share of errors, after `about` if it is an estimate. Whole seconds blur the edges of a fault."""
+    figures = row.phases[phase]
+    if phase != DURING or figures.error_ratio == 1:
+        return share_text(figures.error_ratio)
+    text = share_text(figures.undiluted_error_ratio)
+    return about * text[0].isdigit() + text
+
+
 def grid_of(table: ChangeTable) -> Grid:
     """Return the table of a run with faults. Columns that would have only zeros or dashes are left out."""
     every = [figures for row in table.rows for figures in row.phases.values()]
@@ -70,8 +95,9 @@ def grid_of(table: ChangeTable) -> Grid:
         groups.append(_Group("p99", lambda figures: time_text(figures.p99_us)))
     if any(figures.max_us for figures in every):
         groups.append(_Group("max", lambda figures: time_text(figures.max_us), Measure.WAITS))
-    lines = [_line(row, groups) for row in _without_repeating_tasks(table.rows)]
-    return Grid([group.title for group in groups], list(table.phases_s), lines)
+    rows = _without_repeating_tasks(table.rows)
+    note = f"{_OF_SECONDS} {note_on_samples(rows)}".rstrip()
+    return Grid([group.title for group in groups], list(table.phases_s), [_line(row, groups) for row in rows], note)
 
 
 def _without_repeating_tasks(rows: Sequence[Row]) -> list[Row]:
@@ -102,7 +128,10 @@ def _is_worse(task: Row, request: Row) -> bool:
 def _line(row: Row, groups: list[_Group]) -> Line:
     worse = {(change.measure, change.phase) for change in row.changes}
     cells = [
-        [Cell(group.text(figures), (group.measure, phase) in worse) for phase, figures in row.phases.items()]
+        [
+            Cell(with_mark(row, group.title, group.text(figures)), (group.measure, phase) in worse)
+            for phase, figures in row.phases.items()
+        ]
         for group in groups
     ]
     summary, is_major = _summary(row), bool(row.major(*Measure))
@@ -137,13 +166,13 @@ def _change_text(row: Row, change: Change) -> str:
     figures, is_interval = row.phases[change.phase], row.kind is Kind.INTERVALS
     match change.measure:
         case Measure.FAILURES:
-            amount = share_text(figures.error_ratio) if change.is_major else count(figures.errors)
+            amount = failure_share(row, change.phase, ABOUT) if change.is_major else count(figures.errors)
             return f"{amount} {'failed' if figures.failed else 'unknown'}"
         case Measure.REDIRECTS:
             return f"{count(figures.redirected)} redirected"
         case Measure.MEDIAN:
-            return f"{number_text(change.size)}× {'as long' if is_interval else 'slower'}"
+            return f"{ABOUT * row.is_sampled}{number_text(change.size)}× {'as long' if is_interval else 'slower'}"
         case Measure.WAITS:
-            return f"{'gaps' if is_interval else 'waits'} up to {time_text(figures.max_us)}"
+            return f"{'gaps' if is_interval else 'waits'} up to {AT_LEAST * row.is_sampled}{time_text(figures.max_us)}"
         case Measure.RATE:
             return f"{share_text(change.size)} fewer"

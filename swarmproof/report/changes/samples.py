@@ -52,6 +52,8 @@ class Series(NamedTuple):
     was_overdue: bool = False
     #: The unknown requests that did not end, but were still waiting when their users were stopped.
     unanswered: Mapping[int, int] = {}
+    #: Whether `times` is a weighted sample.
+    is_sampled: bool = False
 
     def outcomes(self, stretches: Iterable[Stretch]) -> Outcomes:
         return Outcomes.total(_within(self.seconds, stretches))

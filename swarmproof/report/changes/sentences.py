@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from swarmproof.judge.limit_language.limits import BEFORE, DURING
-from swarmproof.report.changes.cells import number_text, share_text, time_text
+from swarmproof.report.changes.cells import failure_share, number_text, share_text, time_text
 from swarmproof.report.changes.detection import Change, Measure
 from swarmproof.report.changes.subjects import Kind
 from swarmproof.report.changes.table import ChangeTable, Figures, Row
@@ -81,13 +81,13 @@ def _failures(row: Row, fault: str, has_end: bool) -> str:
 
 def _ended_failures(row: Row, phases: dict[str, Figures], fault: str, has_end: bool) -> str:
     """A request counts for the phase in which it ended, so the timeouts of a fault may all come after it."""
-    (phase, first), *others = phases.items()
+    phase, *others = phases
     verb = "did not succeed" if any(figures.unknown for figures in phases.values()) else "failed"
     if not has_end:  # its outage lies in both phases, so their shares would suggest one that lasts
         return f"{verb} {some(sum(figures.errors for figures in phases.values()), 'time')} during or after {fault}"
     whose = "their" if row.kind is Kind.COMBINED else "its"
-    text = f"{verb} in {share_text(first.error_ratio)} of {whose} requests that ended {phase} {fault}"
-    text += "".join(f", and in {share_text(figures.error_ratio)} afterwards" for _, figures in others)
+    text = f"{verb} in {failure_share(row, phase, 'about ')} of {whose} requests that ended {phase} {fault}"
+    text += "".join(f", and in {share_text(phases[later].error_ratio)} afterwards" for later in others)
     before = row.phases[BEFORE]
     return f"{text} ({share_text(before.error_ratio)} before)" if before.errors else text
 

@@ -54,7 +54,7 @@ def subjects_of(store: LatencyStore) -> Iterator[tuple[str, Kind, Series]]:
         yield name, kind, series_of(store, [name])._replace(redirected=redirected[route], was_overdue=was_overdue)
     for name in store.tasks.names():
         ended = {at_s: Outcomes(ends.completed, ends.failed) for at_s, ends in store.tasks.ends_by_second(name)}
-        yield name, Kind.TASK, Series(ended, partial(store.tasks.waited, name))
+        yield name, Kind.TASK, Series(ended, partial(store.tasks.waited, name), is_sampled=name in store.tasks.sampled)
 
 
 def events_of(name: str) -> str:

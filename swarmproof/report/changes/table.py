@@ -36,6 +36,8 @@ class Figures:
     unknown: int
     #: The share of both `failed` and `unknown`.
     error_ratio: float
+    #: An estimate of that share without the requests that ended in the same second as a fault, but beside it.
+    undiluted_error_ratio: float
     ok_per_s: float
     p50_us: float | None
     p99_us: float | None
@@ -50,9 +52,9 @@ class Figures:
         outcomes, longest_us = sample.outcomes, sample.max_us
         # Earlier releases stored 0 for an event without a time.
         times_us = sample.percentile_us(50) or None, sample.percentile_us(99) or None, longest_us or None
-        share = sample.worst_counts.share
+        shares = outcomes.counts.share, sample.worst_counts.share
         counts = sum(outcomes), outcomes.failed, outcomes.unknown
-        return cls(*counts, share, sample.ok_per_s, *times_us, sample.redirected, sample.unanswered)
+        return cls(*counts, *shares, sample.ok_per_s, *times_us, sample.redirected, sample.unanswered)
 
     @property
     def errors(self) -> int:
@@ -74,6 +76,8 @@ class Row:
     not_recovered: bool = False
     #: False if no fault can reach it. It then has figures, but no changes.
     is_reached: bool = True
+    #: Whether only some runs of this task were timed. Its percentiles are then estimates, and `max_us` a lower bound.
+    is_sampled: bool = False
 
     def major(self, *measures: Measure) -> Change | None:
         """Return the largest major change of these measures."""
@@ -180,13 +184,14 @@ class _Comparison:
         samples = self.phases.samples(series)
         figures = {phase: Figures.of(sample) for phase, sample in samples.items()}
         not_recovered = name in self._unrecovered and kind not in (Kind.TASK, Kind.CONNECTION)
+        row = Row(name, kind, figures, not_recovered=not_recovered, is_sampled=series.is_sampled)
         if BEFORE not in samples:
-            return Row(name, kind, figures, not_recovered=not_recovered)
+            return row
         changes = [change for phase in samples if phase != BEFORE for change in self._changes(series, samples, phase)]
         if kind is Kind.CONNECTION:  # what the users lost by it is in the rows of their requests
             changes = [replace(change, is_major=False) for change in changes]
         final_us = None if kind is Kind.TASK else self._final_us.get(name)
-        return Row(name, kind, figures, tuple(sorted(changes, key=_weight, reverse=True)), final_us, not_recovered)
+        return replace(row, changes=tuple(sorted(changes, key=_weight, reverse=True)), final_p50_us=final_us)
 
     def _changes(self, series: Series, samples: Mapping[str, Sample], phase: str) -> Iterator[Change]:
         before, later = samples[BEFORE], samples[phase]

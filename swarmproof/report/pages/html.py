@@ -9,6 +9,7 @@ from typing import Any
 
 lazy from plotly.offline import get_plotlyjs
 
+from swarmproof.core.details import FURTHER_DOWN
 from swarmproof.records.examples.logs import read_example_logs
 from swarmproof.records.histories.resource_notes import RACE_KINDS, UNTRIED_RACE
 from swarmproof.records.measurements.latency import SERVICE
@@ -50,7 +51,7 @@ from swarmproof.report.topics.metrics import metric_series, metric_table
 from swarmproof.report.topics.queries import queries_view
 from swarmproof.report.topics.races import RACE_COLUMNS, race_of, races_of
 from swarmproof.report.topics.services import service_series, services_section
-from swarmproof.report.topics.table import names_with_total, percentile_table, sent_late
+from swarmproof.report.topics.table import folding_text, names_with_total, percentile_table, sent_late
 from swarmproof.report.topics.whole_run import whole_run_grid
 from swarmproof.report.wording import operation_line, operation_times
 
@@ -86,7 +87,7 @@ def page_parts(contents: Contents) -> list[str]:
 
 def _without_plotly(contents: Contents) -> str:
     data = run_timeline(contents) | {"curves": percentile_curves(contents)}
-    summary, verdict = summary_of(contents), contents.stored
+    summary, verdict = summary_of(contents, FURTHER_DOWN), contents.stored
     if any(usage.points for usage in contents.services.values()):
         data["services"] = service_series(
             {contents.info.node_label(name): usage for name, usage in contents.services.items()}
@@ -136,6 +137,7 @@ def _without_plotly(contents: Contents) -> str:
         queries=queries,
         response_times=percentile_table(contents.latency, names_with_total(contents.latency) if has_faults else []),
         lateness=lateness_text(contents.latency),
+        folding=folding_text(contents.latency),
         service_times=percentile_table(contents.latency, sent_late(contents.latency), SERVICE),
         stage_table=stage_table(contents.breakdown.stages),
         class_table=class_table(contents.breakdown),

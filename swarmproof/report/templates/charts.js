@@ -2,8 +2,8 @@
 "use strict";
 const data = JSON.parse(document.getElementById("data").textContent);
 const css = name => getComputedStyle(document.documentElement).getPropertyValue(name).trim();
-// Plotly interprets tags and entities in its labels.
-const plain = text => text.replace(/&/g, "&amp;").replace(/</g, "&lt;");
+// Plotly interprets tags and entities in its labels, and `%{y}` in its templates.
+const plain = text => text.replace(/[&<%]/g, sign => `&#${sign.charCodeAt(0)};`);
 const duration = v => v === null ? "" : v < 1 ? `${Math.round(v * 1000)} us` : v < 1000 ? `${+v.toPrecision(3)} ms`
   : `${(v / 1000).toFixed(2)} s`;
 const FONT = "system-ui,-apple-system,Segoe UI,sans-serif";

@@ -8,8 +8,9 @@ from swarmproof.core.details import wants_details
 from swarmproof.core.listing import name_some
 from swarmproof.records.breakdown.figures import Figures
 from swarmproof.records.breakdown.table import USERS, Breakdown, StageRow
+from swarmproof.records.loads.profile import REQUESTS
 from swarmproof.report.names import short_name
-from swarmproof.report.numbers import count, rate, some
+from swarmproof.report.numbers import ABOUT, count, rate, some
 from swarmproof.report.topics.table import aligned, supported_table
 
 #: Without `--details`, each table has at most so many rows, so that the summary stays in view.
@@ -19,6 +20,7 @@ BRIEF_PARTS: Final = 20
 #: The console leaves these out, to make room for what was asked and sent.
 _NOT_ON_CONSOLE: Final = ("p90", "p99.9", "p99.99")
 NO_CLASSES: Final = "the records of this run do not say which class sent each request"
+SHARED_SECONDS: Final = "requests are counted by the second, so their division among the stages is an estimate"
 
 
 class Table(NamedTuple):
@@ -48,7 +50,7 @@ def stage_table(stages: Sequence[StageRow]) -> Table:
     return Table(
         ["stage", *levels, *columns[1:]],
         [
-            [label, *(_level(getattr(stage, level), stage.unit) for level in levels), *row[1:]]
+            [label, *(_level(stage, level) for level in levels), *row[1:]]
             for (label, stage), row in zip(labelled, rows, strict=True)
         ],
     )
@@ -85,11 +87,13 @@ def _planned(level: float) -> str:
     return count(round(level)) if level == round(level) else rate(level)
 
 
-def _level(value: float | None, unit: str) -> str:
+def _level(stage: StageRow, level: str) -> str:
+    value: float | None = getattr(stage, level)
     if value is None:
         return "–"
-    if unit != USERS:
-        return f"{rate(value)} {unit}/s"
+    if stage.unit != USERS:
+        is_estimate = (level, stage.unit) == ("sent", REQUESTS)  # the records have only the second of a request's end
+        return f"{ABOUT * is_estimate}{rate(value)} {stage.unit}/s"
     return some(round(value), "user") if value == round(value) else f"{rate(value)} users"
 
 
@@ -113,7 +117,7 @@ def console_tables(breakdown: Breakdown) -> list[list[str]]:
             ]
             lines = aligned(cells, fits_cells=True)
             omitted = [f"not shown: {count(total - len(rows))} of {count(total)} {noun} rows (--details)"]
-            tables.append(lines + omitted * (total > len(rows)))
+            tables.append(lines + [SHARED_SECONDS] * (noun == "stage") + omitted * (total > len(rows)))
     return tables
 
 

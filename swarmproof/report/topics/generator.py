@@ -107,7 +107,9 @@ def _own_delay(load: LoadInfo) -> str:
     if load.hub_lag_p99_s is not None:
         parts.append(f"added up to {in_words(load.hub_lag_p99_s)} to 99 % of the requests{_worst(load.hub_lag_max_s)}")
     if load.unread_p99_s is not None:
-        parts.append(f"read 99 % of the replies within {in_words(load.unread_p99_s)}{_worst(load.unread_max_s)}")
+        parts.append(
+            f"read 99 % of the sampled replies within {in_words(load.unread_p99_s)}{_worst(load.unread_max_s)}"
+        )
     if load.generator_cpu_share is not None:
         parts.append(f"used {load.generator_cpu_share:.0%} of a core")
     return f"the load generator {', '.join(parts)}" if parts else ""

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import Final, NamedTuple
 
+from swarmproof.core.details import WITH_OPTION
 from swarmproof.core.exit_codes import EXIT_VALID
 from swarmproof.core.listing import and_more, name_some
 from swarmproof.core.redaction import redact
@@ -42,8 +43,13 @@ class Remark(NamedTuple):
     text: str
 
 
-def remarks_of(contents: Contents, result: Result, untold: Sequence[Finding] = ()) -> list[Remark]:
-    """Return them by importance. `untold` are the causes that neither the headline nor an answer has stated."""
+def remarks_of(
+    contents: Contents, result: Result, untold: Sequence[Finding] = (), details: str = WITH_OPTION
+) -> list[Remark]:
+    """Return them by importance. `untold` are the causes that neither the headline nor an answer has stated.
+
+    `details` says where to find what a remark leaves out.
+    """
     problems = result.decision.problems if result.decision else []
     load = contents.info.load
     is_script_blamed = any(finding.check == "user code" for finding in problems)
@@ -52,21 +58,22 @@ def remarks_of(contents: Contents, result: Result, untold: Sequence[Finding] = (
     # A wrong reply also fails its request, and the protocol's finding has stated it.
     are_failures_stated = problems and 0 < wrong_replies(contents) == sum(row.count or 0 for row in load.errors)
     untold = [finding for finding in untold if not (are_failures_stated and finding.kind == FAILED_REQUESTS)]
+    reasons_shown = 2 if problems or has_other_failures else 1
     texts = {
-        "problem": _by_kind([finding for finding in untold if finding.effect != NOTED]),
+        "problem": _by_kind([finding for finding in untold if finding.effect != NOTED], details),
         "exit": [result.exit_note],
         "originals": kept_originals(contents),
-        "leftover": [_left_behind(contents)],
+        "leftover": [_left_behind(contents, details)],
         "example": _examples(contents, problems),
         "reply": [_reply_before_exception(contents)] if is_script_blamed else [],
-        "failed": [] if are_failures_stated else _failed_requests(contents, 2 if problems or has_other_failures else 1),
+        "failed": [] if are_failures_stated else _failed_requests(contents, reasons_shown, details),
         "redirect": [*islice(bad_redirects(contents), 2), other_pages(contents, noted)],
         "forms": [forms_text(contents)],
-        "observed": _by_kind([finding for finding in untold if finding.effect == NOTED]),
-        "script": [] if is_script_blamed or _are_exceptions_from_faults(contents) else [_exceptions(load)],
+        "observed": _by_kind([finding for finding in untold if finding.effect == NOTED], details),
+        "script": [] if is_script_blamed or _are_exceptions_from_faults(contents) else [_exceptions(load, details)],
         "cause": [check.explanation.sentence for check in contents.stored.checks if not check.explanation.next_step],
-        "note": list(_notes(contents, result)),
-        "unchecked": [_unchecked(result)] if result.exit_code == EXIT_VALID else [],
+        "note": list(_notes(contents, result, details)),
+        "unchecked": [_unchecked(result, details)] if result.exit_code == EXIT_VALID else [],
     }
     ranked = [
         (place > 0 or label in ("forms", "cause", "note", "unchecked"), Remark(label, text))
@@ -76,12 +83,12 @@ def remarks_of(contents: Contents, result: Result, untold: Sequence[Finding] = (
     return [remark for _, remark in sorted(ranked, key=lambda pair: pair[0])]
 
 
-def _by_kind(findings: Sequence[Finding]) -> list[str]:
+def _by_kind(findings: Sequence[Finding], details: str) -> list[str]:
     kinds: dict[tuple[str, str], list[str]] = defaultdict(list)
     for finding in findings:
         kinds[finding.kind, finding.effect].append(redact(finding.sentence))
     return [
-        "; ".join(sentences[:_ALIKE]) + and_more(len(sentences) - _ALIKE, before="; ", after=" like these (--details)")
+        "; ".join(sentences[:_ALIKE]) + and_more(len(sentences) - _ALIKE, before="; ", after=f" like these {details}")
         for sentences in kinds.values()
     ]
 
@@ -91,12 +98,12 @@ def kept_originals(contents: Contents) -> list[str]:
     return [describe_originals(folder, copy) for folder, copy in copies.items()]
 
 
-def _left_behind(contents: Contents) -> str:
+def _left_behind(contents: Contents, details: str) -> str:
     ledgers = contents.stored.ledgers.values()
     if not (total := sum(ledger.left_behind for ledger in ledgers)):
         return ""
     paths = [path for ledger in ledgers for path in ledger.left_behind_paths][:2]
-    more = and_more(total - len(paths), before=" ", after=" (--details)", number=count)
+    more = and_more(total - len(paths), before=" ", after=f" {details}", number=count)
     return f"{some(total, 'object')} could not be deleted: {', '.join(paths)}{more}"
 
 
@@ -114,7 +121,7 @@ def _examples(contents: Contents, problems: Sequence[Finding]) -> list[str]:
     return []
 
 
-def _failed_requests(contents: Contents, shown: int) -> list[str]:
+def _failed_requests(contents: Contents, shown: int, details: str) -> list[str]:
     """The most frequent reasons. The first is usually the fault itself, so a run that failed needs the second too."""
     by_reason = failures_by_cause(contents.info.load.errors, contents.failure_examples)
     totals = {reason: sum(failure.count for failure in failures) for reason, failures in by_reason.items()}
@@ -125,7 +132,7 @@ def _failed_requests(contents: Contents, shown: int) -> list[str]:
         names = name_some([failure.operation for failure in by_reason[reason]], 2)
         replies = (reply for failure in by_reason[reason] for reply in failure.replies)
         texts.append(f"{count(totals.pop(reason))} × {names}: {with_replies(reason, replies)}")
-    texts[-1] += _others(sum(totals.values()))
+    texts[-1] += _others(sum(totals.values()), details)
     return texts
 
 
@@ -181,18 +188,18 @@ def _are_exceptions_from_faults(contents: Contents) -> bool:
     return 0 < raised <= excused
 
 
-def _exceptions(load: LoadInfo) -> str:
+def _exceptions(load: LoadInfo, details: str) -> str:
     if not (raised := failures_of(LoadInfo(user_errors=load.user_errors).to_json())):
         return ""
     main, others = raised[0], sum(failure.count for failure in raised[1:])
-    return f"{count(main.count)} × {main.operation}: {cut(main.text)}{_others(others)}"
+    return f"{count(main.count)} × {main.operation}: {cut(main.text)}{_others(others, details)}"
 
 
-def _others(number: int) -> str:
-    return f"; {count(number)} for {'other reasons' if number > 1 else 'another reason'} (--details)" if number else ""
+def _others(number: int, details: str) -> str:
+    return f"; {count(number)} for {'other reasons' if number > 1 else 'another reason'} {details}" if number else ""
 
 
-def _notes(contents: Contents, result: Result) -> Iterator[str]:
+def _notes(contents: Contents, result: Result, details: str) -> Iterator[str]:
     for check in contents.stored.checks:
         if check.verdict == NOT_CLAIMED and check.brief:
             yield f"{check.brief}, which the claim allows"
@@ -201,14 +208,14 @@ def _notes(contents: Contents, result: Result) -> Iterator[str]:
     for ruling in explained:
         texts[ruling.kind].append(f"{ruling.sentence}, explained by {ruling.explained_by}")
     for first, *rest in texts.values():
-        yield first + and_more(len(rest), before="; ", after=" like it (--details)")
+        yield first + and_more(len(rest), before="; ", after=f" like it {details}")
     if names := classes_with_long_think_time(contents):
         yield f"no user of {name_some(names)} began a second task, because the think time outlasted the run"
     yield from contents.warnings
 
 
-def _unchecked(result: Result) -> str:
+def _unchecked(result: Result, details: str) -> str:
     """What a pass does not cover. The line `lost` says so if no write was read back."""
     phrases = [phrase for phrase in result.not_checked if not phrase.endswith(NO_WRITE_CHECKED)]
-    more = and_more(len(phrases) - _UNCHECKED_NAMED, before="; ", after=" (--details)")
+    more = and_more(len(phrases) - _UNCHECKED_NAMED, before="; ", after=f" {details}")
     return "; ".join(phrases[:_UNCHECKED_NAMED]) + more

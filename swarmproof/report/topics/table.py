@@ -11,6 +11,7 @@ from swarmproof.records.measurements.histogram import supports
 from swarmproof.records.measurements.latency.store import LatencyStore
 from swarmproof.records.measurements.latency.summary import Summary
 from swarmproof.records.measurements.latency_recorder import RESPONSE, SERVICE
+from swarmproof.records.measurements.request_names import is_folded
 from swarmproof.records.measurements.roles import Role
 from swarmproof.report.changes.detection import FACTOR, NOTICEABLE_US
 from swarmproof.report.names import short_name
@@ -127,7 +128,14 @@ def _omission_note(rare: Collection[str]) -> list[str]:
 
 
 def _notes(store: LatencyStore, rows: Sequence[Summary]) -> list[str]:
-    return [*_intervals_note(store, rows), *filter(None, [lateness_text(store)])]
+    return [*_intervals_note(store, rows), *filter(None, [lateness_text(store), folding_text(store)])]
+
+
+def folding_text(store: LatencyStore) -> str:
+    """Each process limits its own names, so one may have folded a name that another has kept."""
+    if len(+store.whole_run.by_process) < 2 or not any(map(is_folded, store.operations())):
+        return ""
+    return "counts by name are lower bounds, because each worker folds its own further names into a shared row"
 
 
 def _intervals_note(store: LatencyStore, rows: Sequence[Summary]) -> list[str]:

@@ -5,10 +5,10 @@ from functools import partial
 from swarmproof.records.breakdown.figures import Figures
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.latency_pages import outcomes_of
-from swarmproof.report.changes.cells import TAGS, Cell, Grid, Line
+from swarmproof.report.changes.cells import TAGS, Cell, Grid, Line, note_on_samples, with_mark
 from swarmproof.report.changes.samples import Phases
 from swarmproof.report.changes.subjects import Kind, times_of_subject
-from swarmproof.report.changes.table import ChangeTable
+from swarmproof.report.changes.table import ChangeTable, Row
 from swarmproof.report.topics.table import supported_table, total_row
 
 
@@ -19,7 +19,7 @@ def whole_run_grid(store: LatencyStore, table: ChangeTable) -> Grid:
     operations = set(store.operations())
     ((stretch,),) = Phases(store, []).stretches.values()
     total = total_row(store, (row.name for row in table.rows), label="all requests")
-    rows = [(total.summary.operation, "", total)] if len(operations) > 1 else []
+    rows = [(Row(total.summary.operation, Kind.COMBINED, {}), total)] if len(operations) > 1 else []
     for row in table.rows:
         if row.kind is not Kind.TASK and row.name in operations:
             figures = Figures.of(store, row.name)
@@ -31,14 +31,19 @@ def whole_run_grid(store: LatencyStore, table: ChangeTable) -> Grid:
             figures = Figures.from_times(
                 row.name, outcomes, rate, times_of_subject(store, row.name, row.kind, *stretch)
             )
-        rows.append((row.name, TAGS.get(row.kind, ""), figures))
-    columns, texts = supported_table([figures for _, _, figures in rows])
-    lines = [
-        Line(name, tag, "", False, [[Cell(text, False)] for text in cells[1:]])
-        for (name, tag, _), cells in zip(rows, texts, strict=True)
-    ]
-    return Grid(columns[1:], [], lines)
+        rows.append((row, figures))
+    columns, texts = supported_table([figures for _, figures in rows])
+    lines = [_line(row, columns[1:], cells[1:]) for (row, _), cells in zip(rows, texts, strict=True)]
+    return Grid(columns[1:], [], lines, note_on_samples(table.rows))
+
+
+def _line(row: Row, titles: list[str], texts: list[str]) -> Line:
+    groups = [[Cell(with_mark(row, title, text), False)] for title, text in zip(titles, texts, strict=True)]
+    return Line(row.name, TAGS.get(row.kind, ""), "", False, groups)
 
 
 def _count_in(store: LatencyStore, name: str, kind: Kind, first: int, stop: int) -> int:
+    if kind is Kind.TASK:  # its times may be a sample
+        ends = store.tasks.ends(name, first, stop)
+        return ends.completed + ends.failed
     return times_of_subject(store, name, kind, first, stop).total

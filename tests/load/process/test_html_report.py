@@ -25,7 +25,7 @@ def test_locusts_report_of_a_run_has_our_percentiles(tmp_path: Path) -> None:
     assert page.index('<div id="root"></div>') < page.index("<h2>Response times</h2>")
     assert "<td>envelope echo</td>" in page
     assert ">p50</button>" in page
-    assert "<code>swarmproof check" in page
+    assert "`swarmproof check" in page
     assert "missing from the HTML report" not in done.log
 
 

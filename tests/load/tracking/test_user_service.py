@@ -7,7 +7,7 @@ import pytest
 
 from swarmproof.load.tracking.task_runs import TaskRuns
 from swarmproof.records.measurements.evidence import Evidence
-from swarmproof.records.measurements.task_times import TaskEnd, TaskScope, TaskTimes, summed_tasks
+from swarmproof.records.measurements.task_times import TaskEnd, TaskScope, TaskTimes, summed_tasks, task_rows
 from swarmproof.records.service.interruptions import Activity, InterruptionEnd
 from tests.load.tracking.process import Process, fail, ns, reply, ticks
 
@@ -212,7 +212,9 @@ def test_all_runs_of_a_task_are_counted_although_few_are_timed():
             runs.untimed -= 1
     begun, seconds = runs.take()
     rows = [ended.pack("buy", second, "Shopper", TaskScope.FUNCTION) for second, ended in seconds.items()]
-    times.add(summed_tasks([(rows, 0), (rows, 5)]))
+    for row in task_rows(summed_tasks([(rows, 0), (rows, 5)])):
+        times.add(row)
+    assert times.sampled == {"buy"}
     assert (begun, times.ends("buy").completed) == (20_000, 40_000)
     assert timed < 500
     assert times.durations("buy").total == pytest.approx(40_000, rel=0.02)

@@ -102,7 +102,7 @@ def test_the_rows_keep_the_numbers_of_the_declared_stages():
 @pytest.mark.usefixtures("without_details")
 def test_the_console_stays_short():
     found = breakdown_of(*played([group(f"C{number}", "0..3 in 20s, 3..0 in 20s") for number in range(9)], quick))
-    _, (_, *rows, note) = console_tables(found)
+    _, (_, *rows, _, note) = console_tables(found)
     assert len(rows) == BRIEF_ROWS + BRIEF_PARTS
     assert f"{18 + 90 - len(rows)} of {18 + 90}" in note
 

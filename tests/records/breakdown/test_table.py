@@ -18,7 +18,7 @@ from swarmproof.records.measurements.histogram import NO_TIMES
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.report.markdown import run_markdown
-from swarmproof.report.topics.breakdown import BRIEF_ROWS, NO_CLASSES, console_tables
+from swarmproof.report.topics.breakdown import BRIEF_ROWS, NO_CLASSES, SHARED_SECONDS, console_tables
 from swarmproof.supervisor.api.from_records import result
 from tests.records.breakdown.recorded_loads import contents_of, group, played, quick
 from tests.report.made import render_html
@@ -66,7 +66,7 @@ def test_tasks_that_pile_up_begin_on_time_but_end_more_slowly(tmp_path, scopes):
     store.add(LatencyRecorder().take() | {"tasks": rows})
     contents = contents_of(tmp_path, store, load)
     assert [(row.sent, row.ended) for row in result(0, contents).stages] == [(4, 4), (16, 9)]
-    assert "9.0 tasks/s" in console_tables(contents.breakdown)[0][-1]
+    assert "9.0 tasks/s" in console_tables(contents.breakdown)[0][-2]
 
 
 def test_slow_replies_do_not_lower_what_was_sent():
@@ -134,7 +134,7 @@ def test_the_rows_are_bounded(classes, stages):
     found = breakdown_of(store, load)
     assert len(found.stages) <= min(MAX_ROWS, classes * MAX_STAGES)
     assert sum(row.figures.summary.count for row in found.stages) == store.summary().count
-    assert all(len(lines) == BRIEF_ROWS + 2 for lines in console_tables(found))
+    assert all(len(lines) - (SHARED_SECONDS in lines) == BRIEF_ROWS + 2 for lines in console_tables(found))
 
 
 def test_records_without_classes_show_no_figures_of_a_class(tmp_path):

@@ -6,17 +6,13 @@ import re
 import shlex
 from collections import Counter
 from dataclasses import asdict, replace
-from pathlib import Path
 
 import pytest
 
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.history import read_history
-from swarmproof.judge.verdict import Check, Examined, Verdict
-from swarmproof.records.measurements.latency import FAILED, NO_RESPONSE, OK, LatencyRecorder, LatencyStore
-from swarmproof.records.run.faults import FaultRecord
-from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.measurements.latency import FAILED, NO_RESPONSE, OK, LatencyRecorder
 from swarmproof.records.service.interruptions import Interruption, InterruptionEnd, InterruptionKind
 from swarmproof.report.changes.cells import grid_of
 from swarmproof.report.changes.detection import Measure
@@ -25,34 +21,8 @@ from swarmproof.report.changes.subjects import Kind
 from swarmproof.report.contents import Contents
 from swarmproof.report.markdown import run_markdown
 from swarmproof.report.summary import summary_of
+from tests.report.changes.simulated import FAULT, LENGTH_S, ZERO, run_of, steady
 from tests.report.made import render_html
-
-S = 10**9
-ZERO, LENGTH_S, FAULT = 1000 * S, 45, (15.4, 27.4)
-
-
-def steady(name, usual_s, during_s=None, outcome=OK, *, every_s=0.25, until_s=LENGTH_S - 1, fault=FAULT):
-    """Yield (name, when it was sent, its time, its outcome). `during_s` and `outcome` apply during the fault."""
-    for number in range(int(until_s / every_s)):
-        at_s = number * every_s
-        yield (name, at_s, during_s or usual_s, outcome) if fault[0] <= at_s < fault[1] else (name, at_s, usual_s, OK)
-
-
-def run_of(*series, faults=(FAULT,), **facts) -> Contents:
-    recorder, store = LatencyRecorder(), LatencyStore(None, ZERO, ZERO + LENGTH_S * S)
-    for requests in series:
-        for name, at_s, took_s, outcome in requests:
-            sent_ns = ZERO + round(at_s * S)
-            recorder.record(name, sent_ns, sent_ns, sent_ns + round(took_s * S), outcome)
-    store.add(recorder.take())
-    contents = Contents(RunDirectory(Path("missing")), facts, latency=store)
-    for number, (begin_s, end_s) in enumerate(faults, 1):
-        at_ns, healed_ns = ZERO + round(begin_s * S), end_s and ZERO + round(end_s * S)
-        times = {"requested_ns": at_ns, "effect_ns": at_ns, "healed_ns": healed_ns}
-        contents.faults.append(FaultRecord(number, "link", "db", took_effect=True, **times))
-    names = "protocol", "generator", "liveness"
-    contents.use_verdict(Verdict([Check(name, "valid", "it passed", examined=Examined(1)) for name in names]))
-    return contents
 
 
 def chat(**options) -> Contents:
@@ -124,7 +94,7 @@ def test_failures_come_first_and_the_slowdown_is_named_too(outcome):
     contents = run_of(steady("GET a", 0.1, 1.4), steady("GET b", 0.1, 0.001, outcome))
     assert majors(contents) == [("GET b", "failures"), ("GET a", "median")]
     during = contents.changes.rows[0].phases["during"]
-    assert (during.errors, during.error_ratio, during.ok_per_s) == (48, 1, 0)
+    assert (during.errors, during.undiluted_error_ratio, during.ok_per_s) == (48, 1, 0)
     assert re.search("GET b.*GET a", summary_of(contents).rows[0].text)
 
 
@@ -137,7 +107,7 @@ def test_harmless_faults_do_not_hide_a_harmful_one():
 def test_requests_that_outlast_a_pause_count_beside_those_that_failed():
     healthy = (request for request in steady("GET /", 0.01) if not 15 <= request[1] < 28)
     met = [("GET /", 16, 11.5, OK)] * 15 + [("GET /", 16, 5, FAILED)] * 5
-    assert run_of(healthy, met).changes.rows[0].phases["during"].error_ratio == 0.25
+    assert run_of(healthy, met).changes.rows[0].phases["during"].undiluted_error_ratio == 0.25
 
 
 def test_a_new_destination_is_a_change_and_the_usual_one_is_none():

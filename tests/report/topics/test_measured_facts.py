@@ -62,7 +62,7 @@ def test_a_deadline_counts_from_the_end_of_the_last_active_fault(kind, healed_s,
 def test_timeouts_that_outlast_a_fault_do_not_count_as_successes(tmp_path, outcome, is_total):
     """Only the requests that were in flight at the end of the fault have `outcome`."""
     contents = killed(tmp_path, during=lambda at_ns: (2 * S, outcome if at_ns >= 112.5 * S else FAILED))
-    assert (contents.changes.rows[0].phases["during"].error_ratio == 1) == is_total
+    assert (contents.changes.rows[0].phases["during"].undiluted_error_ratio == 1) == is_total
 
 
 @pytest.mark.parametrize(("slow", "ending"), [(2, "p99 500 ms (without 38 requests"), (0, "p99 64.0 ms")])

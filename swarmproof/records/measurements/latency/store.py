@@ -31,7 +31,7 @@ from swarmproof.records.measurements.task_times import TaskRow, TaskTimes, task_
 from swarmproof.records.run.span import Span
 from swarmproof.records.run_directory import RunDirectory
 
-#: The entries of a delta that a store and its measured period keep in the same objects.
+#: The entries of a delta that a store and its measured period keep in the same objects, or that `add` gives to both.
 _SHARED_WITH_MEASURED = ("evidence", "listeners", "of_listeners", "tasks")
 
 
@@ -57,7 +57,6 @@ class LatencyStore(LatencyFigures):
         self.metrics = MetricStore()
         #: No other method counts these either.
         self.refused = RefusedCalls()
-        #: The measured period shares them, so they include the warm-up.
         self.tasks = TaskTimes()
         #: For the sources of `task_runs`: those of which some runs were not timed, and the runs that sent nothing.
         self.sampled_tasks: set[Source] = set()
@@ -111,7 +110,6 @@ class LatencyStore(LatencyFigures):
             self.samples_ns = joined(self.samples_ns, (first_ns + exact_ns, last_ns + exact_ns))
         self.evidence.add(delta.get("evidence", {}), exact_ns / NS_PER_S)
         self.metrics.add(delta.get("metrics", {}), shift_s)
-        self.tasks.add(delta.get("tasks", ()), shift_s)
         for task in task_rows(delta.get("tasks", ()), shift_s):
             self._add_task(task)
             if self._measured is not None and not delta.get("warm_up"):
@@ -166,6 +164,7 @@ class LatencyStore(LatencyFigures):
                 self._add_waits(self._row_of(operation), int(second) + shift_s, *waits, sender)
 
     def _add_task(self, task: TaskRow) -> None:
+        self.tasks.add(task)
         runs, ends = self.task_runs, task.ends
         row = (ends.completed, ends.failed, 0, ends.cut_off), task.durations, task.durations
         runs._add_row(task.operation, task.second, row, False, task.sender)
@@ -282,7 +281,7 @@ class LatencyStore(LatencyFigures):
     def end_warm_up(self, at_ns: int) -> None:
         """Start `measured`, which gets every further delta that is not marked as warm-up."""
         self._measured = LatencyStore(self._clock, at_ns)
-        self._measured.listeners, self._measured.tasks = self.listeners, self.tasks
+        self._measured.listeners = self.listeners
         self._measured._with_warm_up = weakref.ref(self)
 
     def measured(self) -> LatencyStore:
