@@ -133,15 +133,16 @@ def export(
 
 
 def trend(
-    reports: Annotated[list[Path], typer.Argument(metavar="PATH...", help="F00D's performance reports (JSON).")],
+    reports: Annotated[list[Path], typer.Argument(metavar="PATH...", help="Runs, or F00D's JSON reports.")],
     html: Annotated[
         Path | None,
         typer.Option("--html", metavar="FILE", help="Trend page of the runs; by default in their parent directory."),
     ] = None,
+    markdown: Markdown = None,
 ) -> None:
-    """Show how response times changed over several F00D reports. For runs, use `report`.
+    """Show what changed over several runs, or over several F00D reports. `--html` and `--markdown` are for runs.
 
-    Example: `swarmproof trend test-reports/*.json`
+    Example: `swarmproof trend runs/*`, `swarmproof trend test-reports/*.json`
     """
-    if others := trend_of_paths(with_patterns_expanded(reports), Printer(), html):
+    if others := trend_of_paths(with_patterns_expanded(reports), Printer(), html, markdown):
         show_trend(others, say)

@@ -5,20 +5,18 @@ import os
 from collections.abc import Sequence
 from pathlib import Path
 
-from swarmproof.core.exit_codes import EXIT_UNKNOWN
 from swarmproof.records.exports import write_exports
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError, write_atomically
 from swarmproof.records.storage.replacing import replacing, write_output
 from swarmproof.report import print_report
-from swarmproof.report.comparison.advice import next_steps
-from swarmproof.report.comparison.comparing import compare
-from swarmproof.report.comparison.gate import judge_runs, read_change
-from swarmproof.report.comparison.periods import Timing
-from swarmproof.report.comparison.several_html import comparison_page, trend_page
-from swarmproof.report.comparison.several_text import comparison_lines, gate_lines, trend_lines, wrapped_lines
-from swarmproof.report.comparison.trend_of_runs import trend_of
+from swarmproof.report.comparison.change import read_change
+from swarmproof.report.comparison.outputs.console import comparison_lines, trend_lines
+from swarmproof.report.comparison.outputs.markdown import comparison_markdown, trend_markdown
+from swarmproof.report.comparison.outputs.pages import comparison_page, trend_page
+from swarmproof.report.comparison.result.of_pair import result_of_pair
+from swarmproof.report.comparison.result.of_trend import TrendResult, result_of_trend
 from swarmproof.report.contents import read_contents
-from swarmproof.report.markdown import comparison_markdown, run_markdown, write_markdown
+from swarmproof.report.markdown import run_markdown, write_markdown
 from swarmproof.report.outcome import write_reports
 from swarmproof.report.text.printer import Printer
 
@@ -31,14 +29,14 @@ def report_runs(
 ) -> None:
     """One run: its report again. Several: a table and a page of their trend. Errors: RunDirectoryError."""
     runs = _open(paths)
+    all_contents = [read_contents(run) for run in runs]
+    is_report = len(runs) == 1 and html is None and not as_json
+    trend = None if is_report else result_of_trend(all_contents, with_changes=as_json)
     if markdown is not None:
-        _write(markdown, "\n".join(run_markdown(read_contents(run)) for run in runs), "--markdown")
-    if as_json:
-        trend = trend_of([read_contents(run) for run in runs], with_changes=True)
-        printer.write(json.dumps(trend.to_json(), indent=2) + "\n")
-        return
-    if len(runs) == 1 and html is None:
-        contents = read_contents(runs[0])
+        summaries = [trend_markdown(trend)] if trend and runs[1:] else []
+        _write(markdown, "\n".join([*summaries, *map(run_markdown, all_contents)]), "--markdown")
+    if trend is None:
+        (contents,) = all_contents
         try:
             with replacing(runs[0].path) as new:
                 write_reports(new.drafts, contents)
@@ -50,8 +48,10 @@ def report_runs(
             print_report(runs[0], printer.out, contents)
         if new.kept:
             printer.warn(new.kept.text)
-        return
-    _show_trend(runs, printer, html)
+    elif as_json:
+        printer.write(json.dumps(trend.to_json(), indent=2) + "\n")
+    else:
+        _show_trend(trend, runs, printer, html)
 
 
 def renew_exports(run: RunDirectory, printer: Printer) -> None:
@@ -62,10 +62,14 @@ def renew_exports(run: RunDirectory, printer: Printer) -> None:
         printer.warn(new.kept.text)
 
 
-def trend_of_paths(paths: Sequence[Path], printer: Printer, html: Path | None) -> list[Path]:
+def trend_of_paths(paths: Sequence[Path], printer: Printer, html: Path | None, markdown: Path | None) -> list[Path]:
     """Show the trend of the run directories among the paths, if any, and return the other paths."""
     if runs := [path for path in paths if (path / RUN_JSON).is_file()]:
-        _show_trend(_open(runs), printer, html)
+        opened = _open(runs)
+        trend = result_of_trend([read_contents(run) for run in opened])
+        if markdown is not None:
+            _write(markdown, trend_markdown(trend), "--markdown")
+        _show_trend(trend, opened, printer, html)
     return [path for path in _without_page(paths) if path not in runs]
 
 
@@ -78,8 +82,7 @@ def _without_page(paths: Sequence[Path]) -> Sequence[Path]:
     return [path for path in paths if not (path.name == TREND_HTML and path.is_file())] or paths
 
 
-def _show_trend(runs: Sequence[RunDirectory], printer: Printer, html: Path | None) -> None:
-    trend = trend_of([read_contents(run) for run in runs])
+def _show_trend(trend: TrendResult, runs: Sequence[RunDirectory], printer: Printer, html: Path | None) -> None:
     for line in trend_lines(trend):
         printer.result(line)
     page = html or Path(os.path.commonpath([run.path.parent for run in runs])) / TREND_HTML
@@ -103,28 +106,19 @@ def compare_runs(
     """
     changes = [read_change(text) for text in limits]
     a, b = (read_contents(RunDirectory.open(path)) for path in (first, second))
-    found = compare(a, b)
-    outcomes, code = judge_runs(changes, a, b)
-    steps = list(next_steps(changes, outcomes, a, b)) if code == EXIT_UNKNOWN else []
+    result = result_of_pair(a, b, changes)
     if as_json:
-        gate: dict[str, object] = {"fail_if": [one.to_json() for one in outcomes]} if outcomes else {}
-        gate |= {"next": steps} if steps else {}
-        printer.write(json.dumps(found.to_json() | gate, indent=2) + "\n")
+        printer.write(json.dumps(result.to_json(), indent=2) + "\n")
     else:
-        for line in comparison_lines(found):
-            printer.result(line)
-        for one in outcomes:
-            for line in gate_lines(one, with_passed=found.timing is not Timing.SEPARATE):
-                printer.result(line)
-        for line in (line for step in steps for line in wrapped_lines("next", step)):
+        for line in comparison_lines(result):
             printer.result(line)
     if markdown is not None:
-        _write(markdown, comparison_markdown(found, outcomes), "--markdown")
+        _write(markdown, comparison_markdown(result), "--markdown")
     if html is not None:
-        _write(html, comparison_page(found, a, b))
+        _write(html, comparison_page(result, a, b))
         if not as_json:
             printer.result(f"page    {html}")
-    return code
+    return result.exit_code
 
 
 def _write(path: Path, text: str, option: str = "--html") -> None:

@@ -13,21 +13,12 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from swarmproof.core.labels import labels_text
-from swarmproof.core.listing import and_more, name_some, some_clauses
+from swarmproof.core.listing import and_more
 from swarmproof.core.redaction.urls import without_path_tokens
-from swarmproof.judge.limit_language.selector_syntax import parse_selector
 from swarmproof.records.breakdown.table import MAX_STAGES, Breakdown
 from swarmproof.records.run_directory import write_atomically
 from swarmproof.report.causes.split import split_of
 from swarmproof.report.changes.cells import Grid, grid_of
-from swarmproof.report.comparison.change import NameOutcome, Objection
-from swarmproof.report.comparison.changed_ends import CHANGED_END_COLUMNS, changed_end_rows
-from swarmproof.report.comparison.compared_metrics import metric_rows
-from swarmproof.report.comparison.comparing import Comparison
-from swarmproof.report.comparison.figures import beside_baseline, shown_figure
-from swarmproof.report.comparison.gate import FAILED, KEPT, UNKNOWN, Outcome, read_change
-from swarmproof.report.comparison.several_text import pair_rows
 from swarmproof.report.contents import Contents
 from swarmproof.report.elections.measuring import Election
 from swarmproof.report.ledgers import EDIT_COLUMNS, LEDGER_COLUMNS, edit_rows, ledger_rows
@@ -45,8 +36,6 @@ from swarmproof.report.wording import encodable
 
 #: Operations in a table, the busiest first: a comment has room for some 65,000 characters.
 MOST_OPERATIONS: Final = 40
-#: A limit of a comparison has the figures of so many names.
-_MOST_NAMES: Final = 5
 #: What no Markdown gives a meaning within a line. A dot before a letter could make a link, as in `www.example.com`.
 _INERT: Final = re.compile(r"(?:[^\W_]|[ ,/%()+×→–≈≥-]|\.(?!\w)|(?<=\d)\.)*+")
 
@@ -69,7 +58,7 @@ def run_markdown(contents: Contents) -> str:
     metrics = selected(contents.latency.metrics)
     parts = [
         f"### {inline(contents.title)}: {inline(contents.result.shown_headline)}",
-        _labelled(answer_lines(contents)),
+        labelled_block(answer_lines(contents)),
         *(_changes(grid_of(contents.changes)) if contents.changes.has_faults else ()),
         table(*percentile_table(store, [*names[:MOST_OPERATIONS], None] if names[1:] else names)),
         _left_out(len(names)),
@@ -83,13 +72,13 @@ def run_markdown(contents: Contents) -> str:
         public(left_out(contents.latency.metrics, metrics)),
         table(LEDGER_COLUMNS, ledger_rows(contents.stored)),
         table(EDIT_COLUMNS, edit_rows(contents.stored)),
-        _labelled(detail_lines(contents)),
+        labelled_block(detail_lines(contents)),
         *_races(races_of(contents.stored)),
     ]
-    return _joined(parts)
+    return joined(parts)
 
 
-def _labelled(lines: Iterable[Line]) -> str:
+def labelled_block(lines: Iterable[Line]) -> str:
     return fenced(encodable(f"{label:<{LABEL_WIDTH - 1}} {text}") for label, text in lines)
 
 
@@ -154,62 +143,6 @@ def _races(races: Sequence[Race]) -> list[str]:
     return ["#### Races", table(RACE_COLUMNS, rows)] if races else []
 
 
-def comparison_markdown(found: Comparison, outcomes: Sequence[Outcome]) -> str:
-    """Two runs side by side, first what `--fail-if` asked."""
-    failed = sum(one.outcome == FAILED for one in outcomes)
-    asked = f": {failed} of {len(outcomes)} limits failed" if outcomes else ""
-    if untold := sum(one.outcome == UNKNOWN for one in outcomes):
-        asked += f", {untold} inconclusive"
-    runs = [
-        f"{side}: {', '.join(filter(None, map(inline, (run['name'], labels_text(run['labels']), run['headline']))))}"
-        for side, run in (("A", found.a), ("B", found.b))
-    ]
-    pairs = sorted(found.operations, key=lambda pair: -sum(pair.count))
-    rows = []
-    for pair in pairs[:MOST_OPERATIONS]:
-        rows += [[pair.operation, *row[1:]] for row in pair_rows(pair)]
-    brief = [pair for pair in found.metrics if pair.is_brief][:MOST_OPERATIONS]
-    metrics = [[pair.label, *row[1:]] for pair in brief for row in metric_rows([pair])]
-    parts = [
-        f"### {inline(found.b['title'])}{asked}",
-        _table(("limit", "outcome", "measured"), [[one.limit, one.label, _measured(one, found)] for one in outcomes]),
-        "The output of `swarmproof compare` says why a limit is inconclusive." * bool(untold),
-        "  \n".join(runs),
-        table(CHANGED_END_COLUMNS, changed_end_rows(found.changed_ends[:MOST_OPERATIONS])),
-        table(("operation", "metric", "A", "B", "B / A", "B is"), rows),
-        _left_out(len(pairs)),
-        table(("metric", "figure", "A", "B", "B / A", "B is"), metrics),
-        table(("ledger", "A", "B"), found.ledgers),
-        fenced(found.published_notes),
-        found.about if rows else "",
-    ]
-    return _joined(parts)
-
-
-def _measured(outcome: Outcome, found: Comparison) -> str:
-    """The figures of a limit, and of the names that did not pass it. Its own text may quote a run's verdict."""
-    if isinstance(outcome, Objection):
-        return outcome.text
-    change = read_change(outcome.limit)
-    selector = parse_selector(change.operation)
-    names = change.operation, selector and selector.name
-    is_time = all(metric.is_time for metric in found.metrics if metric.name in names)
-
-    def figures(of: Outcome | NameOutcome) -> str:
-        if of.base is None or of.run is None:
-            return "not measured in both runs"
-        compared = beside_baseline(change, of.base, of.run, of.interval, is_time=is_time)
-        return f"{shown_figure(change, of.run, is_time=is_time)}, {compared}"
-
-    if not (selector and selector.is_each and outcome.names):
-        worse = name_some([public(one.name) for one in outcome.names], _MOST_NAMES)
-        return figures(outcome) + f"; clearly worse: {worse}" * bool(worse)
-    unmet = [one for word in (FAILED, UNKNOWN) for one in outcome.names if one.outcome == word]
-    clauses = [f"{public(one.name)}: {figures(one)}" for one in unmet]
-    kept = sum(one.outcome == KEPT for one in outcome.names)
-    return "; ".join(filter(None, [some_clauses(clauses, _MOST_NAMES), f"{kept} of {len(outcome.names)} names passed"]))
-
-
 def inline(text: object) -> str:
     """Any text in a heading or a cell, as itself. "" for none."""
     shown = printable(str(text)).strip()
@@ -222,10 +155,10 @@ def _reference(match: re.Match[str]) -> str:
 
 def table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
     """The first column holds names, the others figures; "" without rows. Tokens in paths are hidden."""
-    return _table(head, ([*map(without_path_tokens, row)] for row in rows))
+    return verbatim_table(head, ([*map(without_path_tokens, row)] for row in rows))
 
 
-def _table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
+def verbatim_table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
     lines = [f"| {' | '.join([inline(row[0]), *(plain(cell) for cell in row[1:])])} |" for row in rows]
     if not lines:
         return ""
@@ -248,5 +181,5 @@ def _left_out(number: int) -> str:
     return and_more(number - MOST_OPERATIONS, after=" operations")
 
 
-def _joined(parts: Iterable[str]) -> str:
+def joined(parts: Iterable[str]) -> str:
     return "\n\n".join(part for part in parts if part) + "\n"

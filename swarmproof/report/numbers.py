@@ -59,11 +59,3 @@ def utc_time(at_s: float | None) -> str:
         return "" if at_s is None else time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(at_s))
     except ValueError, OverflowError, OSError:
         return ""
-
-
-def local_time(at_s: float | None) -> str:
-    """`2026-01-31 12:00:00`, or "" if the timestamp is missing or out of range."""
-    try:
-        return "" if at_s is None else time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(at_s))
-    except ValueError, OverflowError, OSError:
-        return ""

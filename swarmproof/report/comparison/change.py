@@ -100,6 +100,11 @@ class NameOutcome:
     #: For a name of paired runs that was not compared: whether a longer load would change that.
     is_awaited: bool = False
 
+    @property
+    def change(self) -> float:
+        """As in `Interval`, and paired if it can be; 0 without an interval."""
+        return (self.interval.paired or self.interval.change) if self.interval else 0.0
+
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
@@ -120,6 +125,15 @@ class Outcome:
     def label(self) -> str:
         """For display; `outcome` is the value in JSON."""
         return "passed" if self.outcome == KEPT else self.outcome
+
+    def worst_names(self) -> list[NameOutcome]:
+        """Return the names that failed, the open ones and then the others, each with the worst change first."""
+
+        def rank(found: NameOutcome) -> tuple[bool, bool, float]:
+            sign = 1 if read_change(self.limit).above else -1
+            return found.outcome == FAILED, found.outcome == UNKNOWN, sign * found.change
+
+        return sorted(self.names, key=rank, reverse=True)
 
     def to_json(self) -> dict[str, Any]:
         return asdict(self, dict_factory=_json_object)

@@ -95,13 +95,13 @@ def changed_ends(a: Contents, b: Contents) -> dict[str, ChangedEnds]:
 
 
 def changed_end_rows(changes: Sequence[ChangedEnds]) -> list[list[str]]:
-    """Return the rows for `CHANGED_END_COLUMNS`. Only the first row of a request has its name."""
+    """Return the rows for `CHANGED_END_COLUMNS`."""
     rows, half = [], _MOST_PAGES // 2
     for change in changes:
         ends = change.ends if len(change.ends) <= _MOST_PAGES else change.ends[:half] + change.ends[-half:]
-        for place, end in enumerate(reversed(ends)):
+        for end in reversed(ends):
             cells = map(_count_text, end.count, change.successes, strict=True)
-            rows.append(["" if place else change.operation, end.page, *cells])
+            rows.append([change.operation, end.page, *cells])
     return rows
 
 

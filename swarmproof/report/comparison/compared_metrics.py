@@ -1,15 +1,12 @@
 """The metrics and groups of two runs side by side."""
 
-from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
 from swarmproof.judge.limit_language.statistics import statistic_named
 from swarmproof.records.measurements.metric_store import MetricInfo
 from swarmproof.report.comparison.estimates import Estimator
-from swarmproof.report.comparison.figures import with_ends
-from swarmproof.report.numbers import count
-from swarmproof.report.topics.metrics import label, selected, shown
+from swarmproof.report.topics.metrics import label, selected
 
 _OF_TIMES: Final = ("mean", "p50", "p95", "p99")
 _OF_NUMBERS: Final = ("mean", "p5", "p50", "p95")
@@ -69,15 +66,3 @@ def compared_metrics(runs: Estimator) -> tuple[list[MetricPair], list[str]]:
         if names := [one.name for one in selected(store.metrics) if opposite.metrics.get(one.name) is None]:
             notes.append(f"metrics only in {side}: {', '.join(names)}")
     return pairs, notes
-
-
-def metric_rows(pairs: Sequence[MetricPair]) -> Iterator[list[str]]:
-    """Yield the rows of a comparison's table. Only the first row of each metric has its name."""
-    for pair in pairs:
-        yield [pair.label, "count", *map(count, pair.count), "", ""]
-        if any(pair.failed):
-            yield ["", "failed", *map(count, pair.failed), "", ""]
-        for one in pair.figures:
-            both = (shown(value, is_time=pair.is_time) for value in (one.a, one.b))
-            ratio = "–" if one.ratio is None else f"{one.ratio:.2f} x"
-            yield ["", one.name, *both, ratio, with_ends(one.says, one.low, one.high, one.paired)]

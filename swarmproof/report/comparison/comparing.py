@@ -70,6 +70,11 @@ class OperationPair:
     unknown: list[int]
     rate: list[float]
     rate_ratio: float | None
+    #: The requests that have a response time, and the longest of these.
+    timed: list[int]
+    max_us: list[int]
+    #: Whether it stands for all operations. One of them may also be called "all".
+    is_total: bool
     percentiles: list[Percentile] = field(default_factory=list)
 
 
@@ -241,6 +246,7 @@ def _flat(value: Any, prefix: str = "") -> dict[str, str]:
 def _pair(runs: Estimator, name: str | None) -> OperationPair:
     a, b = runs.stores
     ours, theirs = a.summary(name), b.summary(name)
+    before, after = a.histogram(name), b.histogram(name)
     pair = OperationPair(
         "all" if name is None else name,
         [ours.count, theirs.count],
@@ -248,8 +254,10 @@ def _pair(runs: Estimator, name: str | None) -> OperationPair:
         [ours.unknown, theirs.unknown],
         [round(ours.rate, 3), round(theirs.rate, 3)],
         _ratio(ours.rate, theirs.rate),
+        [before.total, after.total],
+        [before.max_us, after.max_us],
+        name is None,
     )
-    before, after = a.histogram(name), b.histogram(name)
     for label, percent in PERCENTILES.items():
         first, second = before.percentile_us(percent), after.percentile_us(percent)
         found = runs.of_requests(statistic_named(label), (name, name))

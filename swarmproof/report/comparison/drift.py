@@ -25,6 +25,8 @@ LEAST_RISE: Final = 0.2
 #: The runs that a step needs on each side. Outliers are slow runs, so the later level needs more.
 _LEAST_BEFORE_STEP: Final = 2
 _LEAST_AFTER_STEP: Final = 3
+#: A jump is judged by the scatter of the runs before it alone, which takes so many.
+_LEAST_BEFORE_JUMP: Final = 3
 #: Among more figures, one too often ends with three outliers in a row, so a step needs one more run.
 _FEW_FIGURES: Final = 10
 #: Equal figures come from the histogram's three digits, and prove no scatter below this share.
@@ -56,6 +58,21 @@ def has_drifted(values: Sequence[float], figures: int, others: Sequence[float] =
     if len(set(others)) > 1:
         chances.append(_chance_of_rise(places, times, np.array([others], dtype=float)) / (1 / 5))
     return min(chances) < FALSE_ALARMS / figures
+
+
+def runs_since_jump(values: Sequence[float], figures: int) -> int:
+    """Return how many of the newest values lie far above the earlier ones, or 0. They may be too few for a drift.
+
+    The lowest of them must exceed the prediction interval of the earlier logarithms, at the same chance as a drift.
+    """
+    logarithms = np.log(values)
+    for runs in range(min(_LEAST_AFTER_STEP, len(values) - _LEAST_BEFORE_JUMP), 0, -1):
+        earlier, lowest = logarithms[:-runs], logarithms[-runs:].min()
+        scatter = max(float(earlier.std(ddof=1)), _LEAST_SCATTER) * math.sqrt(1 + 1 / len(earlier))
+        chance = student_tail(float(lowest - earlier.mean()) / scatter, len(earlier) - 1)
+        if lowest - earlier.max() >= math.log1p(LEAST_RISE) and chance * _LEAST_AFTER_STEP < FALSE_ALARMS / figures:
+            return runs
+    return 0
 
 
 def _each_left_out(row: _Array) -> _Array:

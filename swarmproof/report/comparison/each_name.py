@@ -74,7 +74,7 @@ class EachName:
         suspected = self._suspected(names) if failed else []
         unknown, rare = ([one for one in some_names if one not in suspected] for some_names in (unknown, rare))
         parts = [
-            listed(failed),
+            listed(sorted(failed, key=lambda found: -abs(found.change))),
             listed(suspected, SUSPECTED),
             listed(unknown, "inconclusive: "),
             "" if failed else lack,
@@ -137,7 +137,7 @@ class EachName:
             return ""
         missed = [sum(base.outcomes(name, *part)[:3]) for part, _ in silent]
         shares = 0.0, min(1.0, sum(missed) / found.sizes[0])
-        if sum(missed) < _LEAST_MISSED or not _has_risen(shares, found.sizes[::-1], len(self._estimates)):
+        if sum(missed) < _LEAST_MISSED or not has_risen(shares, found.sizes[::-1], len(self._estimates)):
             return ""
         return gap_text(self._runs, silent[missed.index(max(missed))][1])
 
@@ -169,7 +169,7 @@ class EachName:
         if change.statistic.is_ratio:
             shares = min(base, run), max(base, run)
             sizes = found.sizes if change.above else found.sizes[::-1]
-            return self._has_doubled(found) or _has_risen(shares, sizes, self._candidates)
+            return self._has_doubled(found) or has_risen(shares, sizes, self._candidates)
         if not (change.statistic.is_ordered and change.above and base):
             return False
         limit_s = change.limit(base)
@@ -185,7 +185,7 @@ class EachName:
         above_us, times = above_s * US_PER_S, [store.timed(name) for store in self._runs.stores]
         sizes = [side.total for side in times]
         before, after = (side.above(above_us).total / side.total for side in times)
-        if times[1].min_us <= above_us and (after < least_share or not _has_risen((before, after), sizes)):
+        if times[1].min_us <= above_us and (after < least_share or not has_risen((before, after), sizes)):
             return []
         return [at_s for at_s, longest_us, _ in self._runs.run.latency.counts_by_second(name) if longest_us > above_us]
 
@@ -196,7 +196,7 @@ class EachName:
         if not found.sizes[1]:
             return True
         before, after = (size / total for size, total in zip(found.sizes, self._totals, strict=True))
-        return _has_risen((after, before), self._totals[::-1], len(self._estimates))
+        return has_risen((after, before), self._totals[::-1], len(self._estimates))
 
     def _why_too_little(self, uncompared: Sequence[NameOutcome]) -> str:
         for side, (which, total) in enumerate(zip(("base", "run"), self._totals, strict=True)):
@@ -208,7 +208,7 @@ class EachName:
         return ""
 
 
-def _has_risen(shares: tuple[float, float], sizes: Sequence[int], names: int = 1) -> bool:
+def has_risen(shares: tuple[float, float], sizes: Sequence[int], names: int = 1) -> bool:
     """Whether the second share of requests exceeds the first by more than chance explains among so many names."""
     pooled = (shares[0] * sizes[0] + shares[1] * sizes[1]) / sum(sizes)
     return shares[1] - shares[0] > NormalDist().inv_cdf(1 - FALSE_ALARMS / names) * share_noise(pooled, sizes)

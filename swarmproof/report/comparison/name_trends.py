@@ -8,12 +8,10 @@ from statistics import median
 from typing import Final
 from urllib.parse import urlsplit
 
-from swarmproof.core.listing import name_some
 from swarmproof.records.measurements.latency import Summary
 from swarmproof.report.comparison.drift import LEAST_RUNS, has_drifted
 from swarmproof.report.comparison.load_settings import NOT_SET, load_settings, option_settings
 from swarmproof.report.contents import Contents
-from swarmproof.report.numbers import duration
 from swarmproof.report.topics.load_account import class_schedules
 
 #: The percentiles that are followed, with the requests that a run needs for each.
@@ -129,23 +127,3 @@ def _slowness(series: Sequence[Mapping[int, float]], places: Iterable[int]) -> l
     """Return the median factor by which these series exceed their own medians, at each place."""
     usual = [(points, median(points.values())) for points in series]
     return [median([points[at] / us for points, us in usual if at in points] or [1.0]) for at in places]
-
-
-def drift_sentences(trends: Sequence[NameTrend], runs: Sequence[str]) -> list[str]:
-    """Describe each drift. `runs` has the words for each run."""
-    sentences = []
-    for trend in trends:
-        if drift := trend.drift:
-            times_us = trend.times_us[drift.figure]
-            first, last = (f"{duration(times_us[at] or 0)} ({runs[at]})" for at in (drift.first, drift.last))
-            sentences.append(
-                f"{trend.name} has drifted: its {drift.figure} went from {first} to {last} over {drift.runs} runs"
-            )
-    return sentences
-
-
-def other_loads_sentence(compared: int, measured: int, settings: Sequence[str]) -> str:
-    """Say which runs the search for drift has left out."""
-    if compared < LEAST_RUNS:
-        return f"the runs differ in {name_some(settings)}, and too few have the same load to judge each name"
-    return f"names are judged in only {compared} of the {measured} runs; the others differ in {name_some(settings)}"

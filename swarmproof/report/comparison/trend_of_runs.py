@@ -10,18 +10,10 @@ from swarmproof.report.causes.slowest import slowest_records
 from swarmproof.report.causes.split import split_of
 from swarmproof.report.changes.table import ChangeTable
 from swarmproof.report.comparison.comparing import plan_name, recovery_of
-from swarmproof.report.comparison.name_trends import (
-    NameTrend,
-    axis_label,
-    comparable,
-    drift_sentences,
-    in_order,
-    name_trends,
-    other_loads_sentence,
-)
+from swarmproof.report.comparison.name_trends import NameTrend, axis_label, comparable, in_order, name_trends
 from swarmproof.report.contents import Contents, start_time
 from swarmproof.report.elections.measuring import Election
-from swarmproof.report.numbers import duration, local_time, rate
+from swarmproof.report.numbers import duration, rate, utc_time
 
 #: Fewer earlier runs than this have no range that a newer one could fall out of.
 LEAST_EARLIER: Final = 4
@@ -65,13 +57,13 @@ class RunRow:
 
     @property
     def when(self) -> str:
-        """``2026-01-31 12:00:00``, "?" when the run does not say."""
-        return local_time(self.start_time) or "?"
+        """``2026-01-31 12:00:00 UTC``, "?" when the run does not say."""
+        return utc_time(self.start_time) or "?"
 
 
 @dataclass(slots=True)
 class Trend:
-    """Runs, oldest first, and one sentence for each figure that can be said something about."""
+    """Runs, oldest first, and a sentence on each figure of the newest one as a whole."""
 
     runs: list[RunRow]
     sentences: list[str]
@@ -81,9 +73,25 @@ class Trend:
     #: The places of the runs that were examined for drift, because they have the same load.
     compared: list[int] = field(default_factory=list)
 
+    @property
+    def axis(self) -> str:
+        """What `ticks` are."""
+        return self.label or "time (UTC)"
+
     def ticks(self) -> list[str]:
-        """Return a short text for each run: the value of its label, or its time without the year."""
-        return [row.labels.get(self.label) or row.when.partition("-")[2] or "?" for row in self.runs]
+        """Return a short text for each run: the value of its label, or its time without the year and the zone."""
+        return [
+            row.labels.get(self.label) or row.when.partition("-")[2].removesuffix(" UTC" * (not self.label)) or "?"
+            for row in self.runs
+        ]
+
+    def words(self) -> list[str]:
+        """Return what a sentence calls each run."""
+        return [f"{self.label}={row.labels[self.label]}" if self.label in row.labels else row.name for row in self.runs]
+
+    def notes(self) -> list[str]:
+        """Return those of all runs, the newest first."""
+        return [f"{row.name}: {note}" for row in reversed(self.runs) for note in row.notes]
 
     def to_json(self) -> dict[str, Any]:
         return asdict(self)
@@ -98,11 +106,14 @@ _FIGURES: Final[Sequence[tuple[str, str, Callable[[float], str]]]] = (
 )
 
 
-def trend_of(runs: Sequence[Contents], *, with_changes: bool = False) -> Trend:
+def in_trend_order(runs: Sequence[Contents]) -> list[Contents]:
     """Runs without a start time stand first, in the order in which they were named."""
     runs = sorted(runs, key=lambda run: start_time(run) or 0.0)
-    label = axis_label([run.info.labels for run in runs])
-    runs = in_order(runs, label)
+    return in_order(runs, axis_label([run.info.labels for run in runs]))
+
+
+def trend_of(runs: Sequence[Contents], *, with_changes: bool = False) -> Trend:
+    """`runs` are `in_trend_order`."""
     rows = [
         replace(
             row_of(one),
@@ -116,14 +127,10 @@ def trend_of(runs: Sequence[Contents], *, with_changes: bool = False) -> Trend:
         for one in runs
     ]
     has_one_plan = len({row.plan for row in rows}) == 1
-    compared, differing = comparable(runs) if has_one_plan else ([], [])
+    compared = comparable(runs)[0] if has_one_plan else []
     names = name_trends(runs, compared)
-    words = [f"{label}={row.labels[label]}" if label in row.labels else row.when for row in rows]
-    sentences = drift_sentences(names, words)
-    if differing:
-        sentences.append(other_loads_sentence(len(compared), len(rows), differing))
-    sentences += sentences_of(rows, has_drift=any(name.drift for name in names))
-    return Trend(rows, sentences, label, names, compared)
+    sentences = _ranges(rows, has_drift=any(name.drift for name in names)) if has_one_plan else []
+    return Trend(rows, sentences, axis_label([run.info.labels for run in runs]), names, compared)
 
 
 def row_of(contents: Contents) -> RunRow:
@@ -155,22 +162,13 @@ def row_of(contents: Contents) -> RunRow:
     )
 
 
-def sentences_of(rows: Sequence[RunRow], *, has_drift: bool = False) -> list[str]:
-    """What can be said of the newest run beside the earlier ones; nothing where they cannot be compared."""
-    plans = list(dict.fromkeys(row.plan for row in rows))
-    if len(plans) > 1:
-        return [f"the runs use {len(plans)} plans ({', '.join(plans)}), so no trend is computed"]
-    invalid = [row.name for row in rows if row.verdict == "invalid"]
-    found = [f"{len(invalid)} of {len(rows)} runs are invalid: {', '.join(invalid[:5])}"] if invalid else []
+def _ranges(rows: Sequence[RunRow], *, has_drift: bool) -> list[str]:
+    """Say where the figures of the newest run lie beside those of the earlier ones."""
     measured = [row for row in rows if row.count]
-    if len(measured) < 2:
-        return found
+    if len(measured) <= LEAST_EARLIER:
+        return []
     *earlier, newest = measured
-    if len(earlier) < LEAST_EARLIER:
-        return [
-            *found,
-            f"a trend requires at least {LEAST_EARLIER + 1} runs, found {len(measured)}",
-        ]
+    found = []
     for name, words, show in _FIGURES:
         values = [value for row in earlier if (value := getattr(row, name)) is not None]
         value = getattr(newest, name)

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from pathlib import Path
+from typing import Final
 
 from swarmproof.records.measurements.performance_report import (
     PERCENTILE_METHOD,
@@ -10,13 +11,15 @@ from swarmproof.records.measurements.performance_report import (
     read_report,
 )
 
+_PERCENTILES: Final = (("p50", "p50_ms"), ("p95", "p95_ms"), ("p99", "p99_ms"))
+
 
 class TrendError(Exception):
     """Nothing to compare; one sentence."""
 
 
 def trend(paths: Sequence[Path], say: Callable[[str], None]) -> None:
-    """Print one line for each report and one that compares the newest with the oldest.
+    """Print how the newest report differs from the oldest, and then one line for each.
 
     Files that are no performance reports are named and left out. Raises TrendError when none is left.
     """
@@ -35,6 +38,13 @@ def trend(paths: Sequence[Path], say: Callable[[str], None]) -> None:
             "For the trend of runs, give their directories, such as runs/*"
         )
     reports.sort(key=lambda pair: pair[0]["timestamp"])
+    measured = [report for report, _ in reports if report["metrics"]["sample_count"]]
+    if len(measured) > 1:
+        first, last = measured[0]["metrics"], measured[-1]["metrics"]
+        say(f"newest against oldest of {len(measured)}; these reports cannot tell a change from the noise between runs")
+        for name, key in _PERCENTILES:
+            if (before_ms := first[key]) and (now_ms := last[key]):
+                say(f"{name} went from {before_ms:.2f} ms to {now_ms:.2f} ms, {now_ms / before_ms:.2f} x")
     say(f"{'time':<24} {'samples':>8} {'mean':>9} {'p50':>9} {'p95':>9} {'p99':>9}  {'p95 changed':>11}")
     before: float | None = None
     for report, path in reports:
@@ -47,13 +57,6 @@ def trend(paths: Sequence[Path], say: Callable[[str], None]) -> None:
             f"{_change(before, p95_ms):>11}  {path.name}{warned}"
         )
         before = p95_ms if p95_ms is not None else before
-    measured = [report for report, _ in reports if report["metrics"]["sample_count"]]
-    if len(measured) > 1:
-        first, last = measured[0]["metrics"], measured[-1]["metrics"]
-        say(
-            f"newest against oldest of {len(measured)}: p50 {_change(first['p50_ms'], last['p50_ms'])}, "
-            f"p95 {_change(first['p95_ms'], last['p95_ms'])}, p99 {_change(first['p99_ms'], last['p99_ms'])}"
-        )
     say(f"milliseconds; percentiles by {PERCENTILE_METHOD}")
 
 

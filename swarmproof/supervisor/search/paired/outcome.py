@@ -29,7 +29,7 @@ class PairedRuns:
     new: Path
     #: The exit code of Ctrl-C or of a harness error, which the records may lack; otherwise 0.
     exit_code: int
-    #: For the console: the result of each run that is not valid, which may quote a reply.
+    #: For the console: the error of each run that has no result.
     lines: Sequence[str]
 
 
@@ -83,5 +83,3 @@ def _name(side: Side) -> str:
 def _lines(side: Side) -> Iterator[str]:
     if side.result is None:
         yield labelled(side.label, f"{headline_of(EXIT_HARNESS)[0]}: {side.error}")
-    elif side.exit_code != EXIT_VALID:
-        yield labelled(side.label, f"{side.result.headline}: {side.result.summary or side.result.reason}")

@@ -17,8 +17,8 @@ from swarmproof.records.pairing import PairOrders
 from swarmproof.records.periods import show_s
 from swarmproof.report.comparison.advice import load_options, shortage_text
 from swarmproof.report.comparison.gate import KEPT, Change
+from swarmproof.report.comparison.outputs.console import wrapped_lines
 from swarmproof.report.comparison.sequential import SequentialGate
-from swarmproof.report.comparison.several_text import wrapped_lines
 from swarmproof.report.text.lines import labelled
 from swarmproof.supervisor.plan.outside import addresses_in
 from swarmproof.supervisor.search.paired.builds import Build

@@ -1,0 +1,126 @@
+"""What differs between an earlier and a later run apart from their times: names, failures, lost writes and verdicts."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Final, NamedTuple
+
+from swarmproof.core.exit_codes import EXIT_INVALID, EXIT_THRESHOLD, EXIT_VALID
+from swarmproof.core.listing import name_some
+from swarmproof.judge.questions import DATA
+from swarmproof.records.measurements.latency import CANCELLED, FAILED, UNKNOWN
+from swarmproof.records.run.invocation import Way
+from swarmproof.report.comparison.each_name import has_risen
+from swarmproof.report.comparison.result.opening import ALL_REQUESTS, Line, Tone, first_lines
+from swarmproof.report.contents import Contents
+from swarmproof.report.numbers import count, some
+from swarmproof.report.published.lines import main_reason
+from swarmproof.report.topics.losses import kept_text, losses_by_check
+
+#: New or missing names in a line.
+_MOST_NAMES: Final = 5
+#: By outcome: the label of its lines, what its requests did, and what they are called.
+_OUTCOMES: Final = {
+    FAILED: ("failed", "failed", "failures"),
+    UNKNOWN: ("unknown", "had an unknown outcome", "unknown outcomes"),
+}
+
+
+class Side(NamedTuple):
+    """A run, and what a sentence calls it."""
+
+    word: str
+    run: Contents
+
+
+class _Shares(NamedTuple):
+    """The requests of a name that had one outcome, and all its requests, in both runs."""
+
+    name: str
+    parts: list[int]
+    sizes: list[int]
+
+    @property
+    def shares(self) -> tuple[float, float]:
+        return self.parts[0] / self.sizes[0], self.parts[1] / self.sizes[1]
+
+
+def name_lines(a: Side, b: Side) -> Iterator[Line]:
+    """Yield the requests that only one run has, the busiest first."""
+    for label, tone, side, other in (("new", Tone.NEUTRAL, b, a), ("missing", Tone.DOUBTFUL, a, b)):
+        store, known = side.run.latency, set(other.run.latency.operations())
+        sizes = {name: sum(store.outcomes(name)[:CANCELLED]) for name in store.operations() if name not in known}
+        if names := [f"{name} ({count(sizes[name])} ×)" for name in sorted(sizes, key=lambda name: -sizes[name])]:
+            text = f"only in {side.word}: {name_some(names, _MOST_NAMES)}"
+            yield Line(label, text, tone, some(len(names), f"{label} request"))
+
+
+def failure_lines(a: Side, b: Side) -> Iterator[Line]:
+    """Yield the names that fail clearly more or less often, or else what all requests together show."""
+    stores = a.run.latency, b.run.latency
+    names = [*sorted(set(stores[0].operations()) & set(stores[1].operations())), None]
+    counts = {name: [store.outcomes(name)[:CANCELLED] for store in stores] for name in names}
+    for outcome in _OUTCOMES:
+        rows = {
+            name: _Shares(name or ALL_REQUESTS, [side[outcome] for side in sides], list(map(sum, sides)))
+            for name, sides in counts.items()
+            if all(map(sum, sides)) and any(side[outcome] for side in sides)
+        }
+        yield from _outcome_lines(outcome, rows, (a.word, b.word))
+
+
+def _outcome_lines(outcome: int, rows: Mapping[str | None, _Shares], words: tuple[str, str]) -> Iterator[Line]:
+    label, verb, noun = _OUTCOMES[outcome]
+
+    def line(row: _Shares, noise: str, tone: Tone, brief: str) -> Line:
+        before, after = (f"{count(part)} of {count(size)}" for part, size in zip(row.parts, row.sizes, strict=True))
+        return Line(label, f"{row.name}: {before} {verb} in {words[0]}, {after} in {words[1]}; {noise}", tone, brief)
+
+    def changed(step: int) -> list[_Shares]:
+        found = {
+            name: row
+            for name, row in rows.items()
+            if has_risen(row.shares if step > 0 else (row.shares[1], row.shares[0]), row.sizes[::step], len(rows))
+        }
+        of_names = [row for name, row in found.items() if name is not None] or list(found.values())
+        return sorted(of_names, key=lambda row: -abs(row.shares[1] - row.shares[0]))
+
+    more, fewer = changed(1), changed(-1)
+    yield from first_lines([line(row, "clearly more", Tone.BAD, f"more {noun}") for row in more])
+    if not more and None in rows and not rows[None].parts[0]:
+        first = max(rows.values(), key=lambda row: row.parts[1])  # the total, unless one name has them all
+        yield line(first, "too few to tell from chance", Tone.DOUBTFUL, f"possibly more {noun}")
+    yield from first_lines([line(row, "clearly fewer", Tone.GOOD, f"fewer {noun}") for row in fewer])
+
+
+def loss_lines(sides: Sequence[Side]) -> Iterator[Line]:
+    """Yield what became of the writes of the last run, and of the others, if any run has lost or damaged some."""
+    losses = [_losses(side.run) for side in sides]
+    if not any(losses):
+        return
+    lines = []
+    for side, texts in reversed(list(zip(sides, losses, strict=True))):
+        if not (texts or side is sides[0] or side is sides[-1]):
+            continue
+        text = "; ".join(texts) or kept_text(side.run.stored) or "not checked"
+        has_lost = bool(side.run.stored.losses and side.run.stored.losses.lost)
+        brief = f"{'lost writes' if has_lost else 'wrong data'} in {side.word}" * bool(texts)
+        tone = Tone.NEUTRAL if not texts else Tone.BAD if side is sides[-1] else Tone.DOUBTFUL
+        lines.append(Line("lost", f"in {side.word}: {text}", tone, brief))
+    yield from first_lines(lines)
+
+
+def _losses(run: Contents) -> list[str]:
+    decision = run.result.decision
+    return list(losses_by_check(run, decision.answers[DATA].findings).values()) if decision else []
+
+
+def verdict_lines(side: Side, *, is_newest: bool) -> Iterator[Line]:
+    """Yield why a run did not pass, and whether its figures may be incomplete. Plain Locust need not have a verdict."""
+    run, result = side.run, side.run.result
+    if result.exit_code != EXIT_VALID and (result.exit_code is not None or run.info.way is not Way.LOCUST):
+        head = f"{side.word} is {result.shown_headline}"
+        tone = Tone.BAD if is_newest and result.exit_code in (EXIT_INVALID, EXIT_THRESHOLD) else Tone.DOUBTFUL
+        text = ": ".join(filter(None, [head, result.reason]))
+        yield Line("verdict", text, tone, head, f"{head}: {main_reason(result, run.stored)}")
+    if run.damage:
+        text = f"the records of {side.word} are damaged, so its figures may be incomplete: {name_some([*run.damage])}"
+        yield Line("damaged", text, Tone.DOUBTFUL, "damaged records")
