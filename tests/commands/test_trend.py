@@ -32,11 +32,12 @@ def test_reports_are_compared_oldest_first_whatever_their_names(tmp_path: Path) 
     done = trend(newest, oldest, middle)
     assert done.returncode == 0, done.stderr
     lines = done.stdout.splitlines()
-    assert [line[:10] for line in lines[1:4]] == ["2026-01-01", "2026-01-02", "2026-01-03"]
-    assert "+4900.0 %" in lines[2]
-    assert "exceeds threshold 300.0 ms" in lines[2]
-    assert lines[4] == "newest against oldest of 3: p50 +100.0 %, p95 +190.0 %, p99 +198.0 %"
-    assert lines[5] == "milliseconds; percentiles by linear interpolation between closest ranks"
+    assert [line[:10] for line in lines[5:8]] == ["2026-01-01", "2026-01-02", "2026-01-03"]
+    assert "+4900.0 %" in lines[6]
+    assert "exceeds threshold 300.0 ms" in lines[6]
+    assert "cannot tell" in lines[0]
+    assert lines[1:3] == ["p50 went from 10.00 ms to 20.00 ms, 2.00 x", "p95 went from 10.00 ms to 29.00 ms, 2.90 x"]
+    assert lines[8] == "milliseconds; percentiles by linear interpolation between closest ranks"
 
 
 def test_a_file_that_is_no_report_is_named_and_left_out(tmp_path: Path) -> None:

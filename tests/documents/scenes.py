@@ -268,7 +268,7 @@ SCENES = {
             Step("", "swarmproof run envelope -t 2s --seed 2 --out after"),
             Step(
                 "swarmproof compare before/latest after/latest --html compare.html",
-                says=("envelope echo", "too few samples to tell", "seed", "page    compare.html"),
+                says=("envelope echo", "10 s or more of load", "seed", "page    compare.html"),
             ),
             Step("swarmproof report before/2* after/2*", says=("at least 5 runs", "trend.html")),
         ),

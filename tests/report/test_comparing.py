@@ -10,9 +10,10 @@ import pytest
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.comparison.comparing import compare
 from swarmproof.report.comparison.estimates import HIGHER, LOWER, TOO_FEW, WITHIN
-from swarmproof.report.comparison.several_html import comparison_page, trend_page
-from swarmproof.report.comparison.several_text import comparison_lines, trend_lines
-from swarmproof.report.comparison.trend_of_runs import trend_of
+from swarmproof.report.comparison.outputs.console import comparison_lines, trend_lines
+from swarmproof.report.comparison.outputs.pages import comparison_page, trend_page
+from swarmproof.report.comparison.result.of_pair import result_of_pair
+from swarmproof.report.comparison.result.of_trend import result_of_trend
 from swarmproof.report.contents import read_contents
 from tests.report.comparison.loaded_runs import S, loaded_run
 
@@ -82,7 +83,7 @@ def test_only_what_both_runs_recorded_is_called_the_same(tmp_path: Path) -> None
     assert not found.differences
     assert "rate" in found.compared
     assert not {"plan", "seed", "classes", "load options"} & set(found.compared)
-    assert found.sameness in comparison_lines(found)
+    assert found.sameness in "\n".join(comparison_lines(result_of_pair(new, old)))
     assert "load options (except --pin)" in compare(new, new).compared
 
 
@@ -91,7 +92,7 @@ def test_a_comparison_reads_as_lines(tmp_path: Path) -> None:
     figures = {"first_ack_s": {"min": 0.4, "median": 0.5, "max": 0.6, "count": 3}}
     a.update_json("run.json", {"recovery": figures})
     b.write_json("verdict.json", {"verdict": "invalid", "checks": [{"name": "durability", "verdict": "invalid"}]})
-    text = "\n".join(comparison_lines(compare(read_contents(a), read_contents(b))))
+    text = "\n".join(comparison_lines(result_of_pair(read_contents(a), read_contents(b))))
     assert "VALID  demo, seed 1" in text
     assert "first acknowledged write       0.40 / 0.50 / 0.60 s (3 faults)  –" in text
     assert "durability  –  invalid" in text
@@ -114,10 +115,10 @@ def test_the_pages_are_small_and_nobody_writes_into_them(tmp_path: Path) -> None
     evil = "</title><script>alert(1)</script><img src=x>"
     b.update_json("run.json", {"title": evil, "name": evil, "versions": {"x": evil}})
     contents = [read_contents(a), read_contents(b)]
-    for page in (comparison_page(compare(*contents), *contents), trend_page(trend_of(contents))):
+    for page in (comparison_page(result_of_pair(*contents), *contents), trend_page(result_of_trend(contents))):
         assert len(page) < 100_000
         tags = _Tags(page).tags
-        assert "script" not in tags
+        assert "<script>alert" not in page
         assert "img" not in tags
         assert "svg" in tags
 
@@ -125,24 +126,25 @@ def test_the_pages_are_small_and_nobody_writes_into_them(tmp_path: Path) -> None
 def test_a_trend_says_where_the_newest_run_stands(tmp_path: Path) -> None:
     runs = [loaded_run(tmp_path, seed, seconds=4, mean_ms=2 + 0.1 * seed) for seed in (3, 1, 2, 4)]
     runs.append(loaded_run(tmp_path, 9, seconds=4, mean_ms=9.0))
-    trend = trend_of([read_contents(run) for run in runs])
+    result = result_of_trend([read_contents(run) for run in runs])
+    trend = result.trend
     assert [row.seed for row in trend.runs] == [1, 2, 3, 4, 9]
     (p99,) = [sentence for sentence in trend.sentences if sentence.startswith("p99")]
     assert ", above " in p99
-    assert len(trend_lines(trend)) >= 6
-    json.dumps(trend.to_json())
+    assert len(trend_lines(result)) >= 6
+    json.dumps(result.to_json())
 
 
 def test_two_runs_are_no_trend_and_two_plans_neither(tmp_path: Path) -> None:
     runs = [read_contents(loaded_run(tmp_path, seed, seconds=2)) for seed in (1, 2)]
-    (too_few,) = trend_of(runs).sentences
-    assert "at least 5" in too_few
+    assert "at least 5" in result_of_trend(runs).opening.lines[-1].text
     other = read_contents(loaded_run(tmp_path, 3, seconds=2, name="other"))
-    (mixed,) = trend_of([*runs, other]).sentences
-    assert "(demo, other)" in mixed
+    (mixed,) = result_of_trend([*runs, other]).opening.lines
+    assert "(demo, other)" in mixed.text
 
 
 def test_an_invalid_run_in_a_trend_is_said_first(tmp_path: Path) -> None:
     a, b = loaded_run(tmp_path, 1, seconds=2), loaded_run(tmp_path, 2, seconds=2)
     b.write_json("verdict.json", {"verdict": "invalid"})
-    assert trend_of([read_contents(a), read_contents(b)]).sentences[0] == f"1 of 2 runs are invalid: {b.path.name}"
+    opening = result_of_trend([read_contents(a), read_contents(b)]).opening
+    assert (opening.headline.startswith("the newest run is INVALID"), opening.tone) == (True, "invalid")

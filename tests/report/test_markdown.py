@@ -11,10 +11,11 @@ from markdown_it import MarkdownIt
 
 from swarmproof.records.measurements.latency import LatencyRecorder, LatencyStore
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report.comparison.comparing import compare
-from swarmproof.report.comparison.gate import judge_changes, read_change
+from swarmproof.report.comparison.gate import read_change
+from swarmproof.report.comparison.outputs.markdown import comparison_markdown
+from swarmproof.report.comparison.result.of_pair import result_of_pair
 from swarmproof.report.contents import Contents
-from swarmproof.report.markdown import MOST_OPERATIONS, comparison_markdown, fenced, inline, run_markdown
+from swarmproof.report.markdown import MOST_OPERATIONS, fenced, inline, run_markdown
 
 S = 10**9
 READER = MarkdownIt("commonmark").enable("table")
@@ -75,10 +76,9 @@ def test_a_run_is_a_heading_a_table_and_its_lines() -> None:
 
 def test_a_comparison_begins_with_what_failed() -> None:
     a, b = run_with(NASTY), run_with(NASTY)
-    text = comparison_markdown(
-        compare(a, b), judge_changes([read_change("rate < -5%"), read_change("p99 > +5%")], a, b)
-    )
-    assert text.splitlines()[0].endswith(": 0 of 2 limits failed, 1 inconclusive")
+    text = comparison_markdown(result_of_pair(a, b, [read_change("rate < -5%"), read_change("p99 > +5%")]))
+    assert "INCONCLUSIVE" in text.splitlines()[0]
+    assert "0 of 2 limits failed, 1 inconclusive" in text
     assert {len(row) for row in rows_of(text)} == {3, 6}
     assert "@everyone" not in text
 

@@ -19,10 +19,11 @@ from swarmproof.report.comparison import gate
 from swarmproof.report.comparison.compared_metrics import compared_metrics
 from swarmproof.report.comparison.comparing import compare
 from swarmproof.report.comparison.estimates import Estimator
-from swarmproof.report.comparison.several_html import comparison_page
-from swarmproof.report.comparison.several_text import comparison_lines
+from swarmproof.report.comparison.outputs.console import comparison_lines
+from swarmproof.report.comparison.outputs.markdown import comparison_markdown
+from swarmproof.report.comparison.outputs.pages import comparison_page
+from swarmproof.report.comparison.result.of_pair import result_of_pair
 from swarmproof.report.contents import Contents
-from swarmproof.report.markdown import comparison_markdown
 from swarmproof.report.topics.metrics import metric_lines
 from swarmproof.supervisor.plan.errors import PlanError
 from swarmproof.supervisor.search.capacity.goal import Goal, combine_limits
@@ -211,12 +212,12 @@ def test_blocks_in_flight_at_the_heal_are_during_the_fault(took_s: float, wanted
 
 def test_a_comparison_shows_metrics_only_if_there_are_any() -> None:
     a, b = noisy(40, 1), noisy(20, 2)
-    found = compare(a, b)
+    found = result_of_pair(a, b)
     mean = found.to_json()["metrics"][0]["figures"][0]
     assert (mean["ratio"], mean["says"]) == (pytest.approx(0.5, abs=0.02), "lower")
     assert any(line.startswith("<x>") for line in comparison_lines(found))
     assert "&lt;x&gt;" in comparison_page(found, a, b)
-    assert "&#60;x&#62;" in comparison_markdown(found, [])
+    assert "&#60;x&#62;" in comparison_markdown(found)
     assert "metrics" not in compare(contents(run()), contents(run())).to_json()
 
 

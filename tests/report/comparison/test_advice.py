@@ -8,11 +8,11 @@ import pytest
 from swarmproof.commands.runs import compare_runs
 from swarmproof.core.exit_codes import EXIT_UNKNOWN
 from swarmproof.report.comparison.change import FAILED, KEPT, UNKNOWN, Interval, read_change
-from swarmproof.report.comparison.comparing import compare
 from swarmproof.report.comparison.each_name import SUSPECTED
 from swarmproof.report.comparison.figures import beside_baseline
+from swarmproof.report.comparison.outputs.console import comparison_lines
+from swarmproof.report.comparison.result.of_pair import result_of_pair
 from swarmproof.report.comparison.sequential import SequentialGate
-from swarmproof.report.comparison.several_text import comparison_lines
 from swarmproof.report.text.printer import Printer
 from tests.report.comparison.gates import judged
 from tests.report.comparison.paired_runs import GATE, Pair
@@ -61,8 +61,8 @@ def test_each_change_is_named(interval, text):
 
 
 def test_the_table_has_the_quotient_of_its_columns_and_fits_a_terminal(tmp_path):
-    found = compare(*Pair(tmp_path, 2, THIN | {"GET /" + "long/" * 12: 5}).finish(40))
-    for row in (pair.percentiles[0] for pair in found.operations):
+    found = result_of_pair(*Pair(tmp_path, 2, THIN | {"GET /" + "long/" * 12: 5}).finish(40))
+    for row in (pair.percentiles[0] for pair in found.comparison.operations):
         assert row.ratio == pytest.approx(row.b_us / row.a_us, rel=0.01)
         assert row.low is None or row.high is None or row.low <= row.paired <= row.high
     assert width(comparison_lines(found)) <= 120

@@ -18,11 +18,13 @@ from swarmproof.report.comparison import estimates
 from swarmproof.report.comparison.changed_ends import changed_ends
 from swarmproof.report.comparison.comparing import compare
 from swarmproof.report.comparison.gate import FAILED, KEPT, UNKNOWN, judge_changes, read_change
+from swarmproof.report.comparison.outputs.console import comparison_lines
+from swarmproof.report.comparison.outputs.markdown import comparison_markdown
+from swarmproof.report.comparison.outputs.pages import comparison_page
 from swarmproof.report.comparison.periods import Timing
-from swarmproof.report.comparison.several_html import comparison_page
-from swarmproof.report.comparison.several_text import comparison_lines
+from swarmproof.report.comparison.result.of_pair import result_of_pair
 from swarmproof.report.contents import Contents
-from swarmproof.report.markdown import comparison_markdown, inline
+from swarmproof.report.markdown import inline
 from swarmproof.report.topics.ends import end_rows, forms_text
 from tests.judge.limits.load import ns
 from tests.judge.limits.redirects import Visits
@@ -177,10 +179,10 @@ def test_an_earlier_release_is_compared_on_what_it_recorded(shop, monkeypatch):
 
 def test_every_output_shows_the_change_and_no_token(shop):
     base, run = shop([f"/thanks/{TOKEN}?key={TOKEN}"] * 30), shop([f"/basket?key={TOKEN}"] * 30)
-    found = compare(base, run)
+    found = result_of_pair(base, run)
     ends = [{"page": "/basket", "count": [0, 30]}, {"page": "/thanks/#", "count": [30, 0]}]
     assert found.to_json()["changed_ends"] == [{"operation": FORM, "successes": [30, 30], "ends": ends}]
-    outputs = ["\n".join(comparison_lines(found)), comparison_markdown(found, []), comparison_page(found, base, run)]
+    outputs = ["\n".join(comparison_lines(found)), comparison_markdown(found), comparison_page(found, base, run)]
     for text in (*outputs, json.dumps(found.to_json())):
         assert "/basket" in text
         assert "/thanks/#" in text or inline("/thanks/#") in text

@@ -13,9 +13,9 @@ from swarmproof.commands.cli import app
 from swarmproof.records.measurements.latency import LatencyLog, LatencyRecorder
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.comparison.drift import has_drifted, student_tail
-from swarmproof.report.comparison.several_html import trend_page
-from swarmproof.report.comparison.several_text import trend_lines
-from swarmproof.report.comparison.trend_of_runs import Trend, trend_of
+from swarmproof.report.comparison.outputs.console import trend_lines
+from swarmproof.report.comparison.outputs.pages import trend_page
+from swarmproof.report.comparison.result.of_trend import TrendResult, result_of_trend
 from swarmproof.report.contents import read_contents
 
 S = 10**9
@@ -39,12 +39,12 @@ def build_run(root: Path, place: int, times_ms: Mapping[str, float], *, users: i
     return run
 
 
-def trend(runs: list[RunDirectory]) -> Trend:
-    return trend_of([read_contents(run) for run in runs])
+def trend(runs: list[RunDirectory]) -> TrendResult:
+    return result_of_trend([read_contents(run) for run in runs])
 
 
-def drifted(found: Trend) -> list[str]:
-    return [one.name for one in found.names if one.drift]
+def drifted(found: TrendResult) -> list[str]:
+    return [one.name for one in found.trend.names if one.drift]
 
 
 @pytest.mark.parametrize(
@@ -105,10 +105,10 @@ def test_the_name_that_drifted_is_named_with_its_builds(tmp_path: Path) -> None:
     builds = [9, 10, 11, 12, 13, 14, 15, 8]  # the oldest was run last
     times_ms = [{"GET <b>note": 1080, "GET list": RISING[build - 8]} for build in builds]
     found = trend([build_run(tmp_path, at, times_ms[at], env="x", build=str(one)) for at, one in enumerate(builds)])
-    assert (found.label, found.ticks()) == ("build", [str(build) for build in range(8, 16)])
+    assert (found.trend.label, found.trend.ticks()) == ("build", [str(build) for build in range(8, 16)])
     assert drifted(found) == ["GET list"]
-    assert found.names[0].times_us["p50"] == pytest.approx([1000 * value for value in RISING], rel=0.1)
-    assert all(word in found.sentences[0] for word in ("GET list", "build=8", "build=15"))
+    assert found.trend.names[0].times_us["p50"] == pytest.approx([1000 * value for value in RISING], rel=0.1)
+    assert all(word in found.opening.lines[0].text for word in ("GET list", "build=8", "build=15"))
     page = trend_page(found)
     assert "GET &lt;b&gt;note" in page
     assert "e+0" not in "".join(trend_lines(found))
@@ -118,13 +118,15 @@ def test_the_name_that_drifted_is_named_with_its_builds(tmp_path: Path) -> None:
 def test_a_rise_that_follows_the_load_is_no_drift(tmp_path: Path) -> None:
     found = trend([build_run(tmp_path, at, {"GET list": ms}, users=10 + at) for at, ms in enumerate(RISING)])
     assert not drifted(found)
-    assert "users" in found.sentences[0]
+    assert [line.label for line in found.opening.lines if "differ in" in line.text and "users" in line.text] == [
+        "unclear"
+    ]
 
 
 def test_one_run_with_another_load_hides_no_drift(tmp_path: Path) -> None:
     runs = [build_run(tmp_path, at, {"GET list": ms}) for at, ms in enumerate(RISING)]
     found = trend([*runs, build_run(tmp_path, 8, {"GET list": 20, "GET new": 5}, users=1)])
-    assert (found.label, found.compared, drifted(found)) == ("", list(range(8)), ["GET list"])
+    assert (found.trend.label, found.trend.compared, drifted(found)) == ("", list(range(8)), ["GET list"])
 
 
 @pytest.mark.parametrize("command", ["trend", "report"])
@@ -134,7 +136,7 @@ def test_both_commands_take_runs_and_skip_their_own_page(tmp_path: Path, command
     for _ in range(2):
         done = CliRunner().invoke(app, [command, *map(str, tmp_path.glob("[!.]*"))])
         assert done.exit_code == 0, done.output
-        assert "GET list has drifted" in done.output
+        assert done.output.startswith("slower  GET list: p50 went from")
     assert (tmp_path / "trend.html").is_file()
 
 
@@ -151,4 +153,4 @@ def test_no_range_reassures_below_a_drift(tmp_path: Path) -> None:
     runs = [build_run(tmp_path, at, {"GET list": ms}) for at, ms in enumerate([55, 52, 51, 400, 450, 425])]
     found = trend(runs)
     assert drifted(found) == ["GET list"]
-    assert not [sentence for sentence in found.sentences if "within the range" in sentence]
+    assert not [sentence for sentence in found.trend.sentences if "within the range" in sentence]

@@ -10,11 +10,12 @@ import pytest
 from swarmproof.core.labels import MAX_LABELS, MAX_VALUE_CHARS, parse_labels
 from swarmproof.records.exports import write_exports
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report.comparison.comparing import compare
-from swarmproof.report.comparison.several_text import comparison_lines
+from swarmproof.report.comparison.outputs.console import comparison_lines
+from swarmproof.report.comparison.outputs.markdown import comparison_markdown
+from swarmproof.report.comparison.result.of_pair import result_of_pair
 from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
-from swarmproof.report.markdown import comparison_markdown, run_markdown
+from swarmproof.report.markdown import run_markdown
 from swarmproof.supervisor.api.execution import open_plan
 from swarmproof.supervisor.api.options import check_options, command_line
 from swarmproof.supervisor.plan.errors import PlanError
@@ -75,8 +76,8 @@ def test_the_exports_have_the_labels_as_text(tmp_path: Path) -> None:
 
 
 def test_compare_shows_the_labels_and_takes_them_for_no_difference_in_settings(tmp_path: Path) -> None:
-    found = compare(*(read_contents(labelled(tmp_path, 1, build=build)) for build in "12"))
-    assert found.differences == []
+    found = result_of_pair(*(read_contents(labelled(tmp_path, 1, build=build)) for build in "12"))
+    assert found.comparison.differences == []
     assert [found.to_json()[side]["labels"] for side in "ab"] == [{"build": "1"}, {"build": "2"}]
-    assert "build=2" in comparison_lines(found)[1]
-    assert "build&#61;1" in comparison_markdown(found, [])
+    assert any(line.startswith("B ") and "build=2" in line for line in comparison_lines(found))
+    assert "build&#61;1" in comparison_markdown(found)

@@ -12,9 +12,9 @@ from swarmproof.report.comparison.comparing import compare
 from swarmproof.report.comparison.each_name import RARE
 from swarmproof.report.comparison.estimates import HIGHER, TOO_FEW
 from swarmproof.report.comparison.gate import FAILED, KEPT, UNKNOWN, read_change
+from swarmproof.report.comparison.outputs.console import gate_lines
 from swarmproof.report.comparison.periods import Timing
 from swarmproof.report.comparison.sequential import SequentialGate
-from swarmproof.report.comparison.several_text import gate_lines
 from swarmproof.report.text.printer import Printer
 from tests.report.comparison.gates import judged
 from tests.report.comparison.paired_runs import FIRST_S, GATE, Pair, S, ten_names

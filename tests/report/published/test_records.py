@@ -14,12 +14,14 @@ from swarmproof.records.measurements.load_account import ClassAccount
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report import render_report
-from swarmproof.report.comparison.comparing import compare
-from swarmproof.report.comparison.gate import judge_changes, read_change
+from swarmproof.report.comparison.gate import read_change
+from swarmproof.report.comparison.outputs.markdown import comparison_markdown, trend_markdown
+from swarmproof.report.comparison.result.of_pair import result_of_pair
+from swarmproof.report.comparison.result.of_trend import result_of_trend
 from swarmproof.report.conclusion import judge_and_publish
 from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
-from swarmproof.report.markdown import comparison_markdown, run_markdown, write_markdown
+from swarmproof.report.markdown import run_markdown, write_markdown
 from swarmproof.report.published.error_kinds import OTHER_ERROR, error_kind
 from swarmproof.report.text.printer import Printer
 from swarmproof.report.topics.clients import clients_text
@@ -46,8 +48,9 @@ def console_after_publishing(run):
     for name in ("verdict.json", "run.json"):
         run.write_json(name, with_canaries(run.read_json(name)))
     contents = read_contents(run)
-    outcomes = judge_changes([read_change("fail_ratio > +1%"), read_change("rate < -5%")], contents, contents)
-    files = run_markdown(contents), render_junit(contents), comparison_markdown(compare(contents, contents), outcomes)
+    compared = result_of_pair(contents, contents, [read_change("fail_ratio > +1%"), read_change("rate < -5%")])
+    trend = trend_markdown(result_of_trend([contents, contents]))
+    files = run_markdown(contents), render_junit(contents), comparison_markdown(compared), trend
     assert [text for text in files if "erika" in text] == []
     assert contents.result.headline in files[0]
     return render_report(run)

@@ -17,6 +17,9 @@ from swarmproof.report.topics.losses import kept_text, losses_by_check
 
 #: New or missing names in a line.
 _MOST_NAMES: Final = 5
+#: Failures come in bursts, which chance does not allow for. So a share must also grow by this factor, or by so much.
+_LEAST_FACTOR: Final = 2
+_LEAST_RISE: Final = 0.1
 #: By outcome: the label of its lines, what its requests did, and what they are called.
 _OUTCOMES: Final = {
     FAILED: ("failed", "failed", "failures"),
@@ -42,6 +45,12 @@ class _Shares(NamedTuple):
     def shares(self) -> tuple[float, float]:
         return self.parts[0] / self.sizes[0], self.parts[1] / self.sizes[1]
 
+    def has_changed(self, step: int, names: int) -> bool:
+        """Whether the share has risen, or with a `step` of -1 fallen."""
+        less, more = self.shares[::step]
+        is_large = more >= min(_LEAST_FACTOR * less, less + _LEAST_RISE)
+        return is_large and has_risen((less, more), self.sizes[::step], names)
+
 
 def name_lines(a: Side, b: Side) -> Iterator[Line]:
     """Yield the requests that only one run has, the busiest first."""
@@ -64,10 +73,12 @@ def failure_lines(a: Side, b: Side) -> Iterator[Line]:
             for name, sides in counts.items()
             if all(map(sum, sides)) and any(side[outcome] for side in sides)
         }
-        yield from _outcome_lines(outcome, rows, (a.word, b.word))
+        yield from _outcome_lines(outcome, rows, (a.word, b.word), has_faults=bool(a.run.faults and b.run.faults))
 
 
-def _outcome_lines(outcome: int, rows: Mapping[str | None, _Shares], words: tuple[str, str]) -> Iterator[Line]:
+def _outcome_lines(
+    outcome: int, rows: Mapping[str | None, _Shares], words: tuple[str, str], *, has_faults: bool
+) -> Iterator[Line]:
     label, verb, noun = _OUTCOMES[outcome]
 
     def line(row: _Shares, noise: str, tone: Tone, brief: str) -> Line:
@@ -75,16 +86,14 @@ def _outcome_lines(outcome: int, rows: Mapping[str | None, _Shares], words: tupl
         return Line(label, f"{row.name}: {before} {verb} in {words[0]}, {after} in {words[1]}; {noise}", tone, brief)
 
     def changed(step: int) -> list[_Shares]:
-        found = {
-            name: row
-            for name, row in rows.items()
-            if has_risen(row.shares if step > 0 else (row.shares[1], row.shares[0]), row.sizes[::step], len(rows))
-        }
+        found = {name: row for name, row in rows.items() if row.has_changed(step, len(rows))}
         of_names = [row for name, row in found.items() if name is not None] or list(found.values())
         return sorted(of_names, key=lambda row: -abs(row.shares[1] - row.shares[0]))
 
     more, fewer = changed(1), changed(-1)
-    yield from first_lines([line(row, "clearly more", Tone.BAD, f"more {noun}") for row in more])
+    worse = "clearly more", Tone.BAD, f"more {noun}"
+    doubtful = "more, but their number differs from fault to fault", Tone.DOUBTFUL, f"possibly more {noun}"
+    yield from first_lines([line(row, *(doubtful if has_faults and row.parts[0] else worse)) for row in more])
     if not more and None in rows and not rows[None].parts[0]:
         first = max(rows.values(), key=lambda row: row.parts[1])  # the total, unless one name has them all
         yield line(first, "too few to tell from chance", Tone.DOUBTFUL, f"possibly more {noun}")

@@ -30,6 +30,7 @@ from swarmproof.report.comparison.result.beside_times import (
 )
 from swarmproof.report.comparison.result.opening import (
     ALL_REQUESTS,
+    ONE_RESPONSE,
     UNCHANGED,
     Line,
     Opening,
@@ -115,8 +116,7 @@ def _shifts(pair: OperationPair, noise: str) -> list[Shift]:
             words = with_ends(noise_words(one.says, noise), one.low, one.high, one.paired)
             shifts.append(Shift(name, one.name, Unit.MICROSECONDS, one.a_us, one.b_us, one.says, words, one.paired))
     if all(pair.max_us):
-        words = "one response cannot be told from noise"
-        shifts.append(Shift(name, "max", Unit.MICROSECONDS, pair.max_us[0], pair.max_us[1], TOO_FEW, words))
+        shifts.append(Shift(name, "max", Unit.MICROSECONDS, pair.max_us[0], pair.max_us[1], TOO_FEW, ONE_RESPONSE))
     return shifts
 
 

@@ -17,6 +17,7 @@ from swarmproof.report.comparison.result.beside_times import (
 )
 from swarmproof.report.comparison.result.opening import (
     ALL_REQUESTS,
+    ONE_RESPONSE,
     Line,
     Opening,
     Shift,
@@ -50,7 +51,7 @@ class _Series:
         plan = trend.runs[-1].plan
         self.measured = [place for place, row in enumerate(trend.runs) if row.count and row.plan == plan]
         #: Runs with the same load say nothing about a newer one with another.
-        self.has_newest = bool(trend.compared) and trend.compared[-1] == self.measured[-1]
+        self.has_newest = bool(self.measured) and self.measured[-1] in trend.compared
         self._figures = sum(len(self._points(us)) >= LEAST_RUNS for one in trend.names for us in one.times_us.values())
 
     def _points(self, values: Sequence[float | None], places: Sequence[int] | None = None) -> dict[int, float]:
@@ -103,7 +104,9 @@ def result_of_trend(runs: Sequence[Contents], *, with_changes: bool = False) -> 
     trend = trend_of(runs, with_changes=with_changes)
     series, settings = _Series(trend), comparable(runs)[1]
     timed = [one for one in trend.names if sum(map(bool, one.counts)) > 1]
-    times = Times.of(list(map(series.of_name, timed)), (), LEAST_RISE, _rule(trend, series, settings))
+    longest = _longest_response(trend, runs, series.measured)
+    by_name = [[*series.of_name(one), *(shift for shift in longest if shift.name == one.name)] for one in timed]
+    times = Times.of(by_name, (), LEAST_RISE, _rule(trend, series, settings))
     is_blind = times.is_blind or not (series.has_newest and trend.runs[-1].count)
     others = list(_other_lines(trend, runs))
     if settings and not is_blind:
@@ -113,6 +116,18 @@ def result_of_trend(runs: Sequence[Contents], *, with_changes: bool = False) -> 
     order = opening.places()
     names = sorted(trend.names, key=lambda one: order.get(one.name, len(order)))
     return TrendResult(opening, replace(trend, names=names))
+
+
+def _longest_response(trend: Trend, runs: Sequence[Contents], places: Sequence[int]) -> list[Shift]:
+    """Return that of the newest run beside its name's longest in the others, if it is suspect, as after an outage."""
+    if len(places) < 2:
+        return []
+    *earlier, last = places
+    store, words = runs[last].latency, trend.words()
+    after_us, name = max((store.histogram(name).max_us, name) for name in store.operations())
+    before_us, first = max((runs[place].latency.histogram(name).max_us, place) for place in earlier)
+    shift = Shift(name, "max", Unit.MICROSECONDS, before_us, after_us, TOO_FEW, ONE_RESPONSE)
+    return [replace(shift, runs=(words[first], words[last]))] if before_us and shift.is_suspect else []
 
 
 def _rule(trend: Trend, series: _Series, settings: Sequence[str]) -> str:

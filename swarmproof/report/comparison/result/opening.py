@@ -18,6 +18,7 @@ from swarmproof.report.topics.metrics import shown
 MOST_LINES: Final = 3
 #: The name of the figures of all requests together.
 ALL_REQUESTS: Final = "all requests"
+ONE_RESPONSE: Final = "one response cannot be told from noise"
 UNCHANGED: Final = "nothing changed"
 #: The median stands for a request, unless a higher percentile has changed by so many times its factor.
 _TAIL_FACTOR: Final = 2
@@ -151,10 +152,11 @@ class Times:
             largest = [one for one in unclear if one.says == TOO_FEW and round(one.ratio, 2) != 1]
             yield from (Line("unclear", one.text, Tone.DOUBTFUL) for one in largest[:MOST_LINES])
         yield from _of_shifts("faster", faster, Tone.GOOD, f"{_subject(faster)} faster")
-        if self.is_blind or any(one.says == TOO_FEW for one in suspects):
+        if self.is_blind or any(one.says == TOO_FEW and one.figure != "max" for one in suspects):
             which = f" for {count(self.unjudged)} of {some(self.judged + self.unjudged, 'request')}"
+            which *= bool(self.judged and self.unjudged)
             brief = "cannot tell whether the times changed" * (not (slower or suspects))
-            yield Line("unclear", f"cannot tell{which * bool(self.judged)}: {self.rule}", Tone.DOUBTFUL, brief)
+            yield Line("unclear", f"cannot tell{which}: {self.rule}", Tone.DOUBTFUL, brief)
 
     def sameness(self, subject: str) -> Line:
         """Return the line for times without any `lines`."""
