@@ -86,8 +86,12 @@ class Trend:
         ]
 
     def words(self) -> list[str]:
-        """Return what a sentence calls each run."""
-        return [f"{self.label}={row.labels[self.label]}" if self.label in row.labels else row.name for row in self.runs]
+        """Return what a sentence calls each run: its label, or its folder if those differ, or else its time."""
+        has_names = len({row.name for row in self.runs}) == len(self.runs)
+        return [
+            f"{self.label}={value}" if (value := row.labels.get(self.label)) else row.name if has_names else row.when
+            for row in self.runs
+        ]
 
     def notes(self) -> list[str]:
         """Return those of all runs, the newest first."""

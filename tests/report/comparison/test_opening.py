@@ -76,7 +76,7 @@ def test_an_outage_that_moves_no_percentile_is_shown(tmp_path):
     ("load", "rule"), [({"seconds": 6}, "10 s or more of load"), ({"seconds": 14, "per_s": 0.6}, "10 for p50")]
 )
 def test_too_little_load_shows_the_largest_change_and_the_rule(tmp_path, load, rule):
-    result = result_of_pair(build(tmp_path, 1, **load), build(tmp_path, 2, SLOW, **load))
+    result = result_of_pair(*(build(tmp_path, ms, {"GET /cart": ms}, **load) for ms in (20, 60)))
     assert (first(result), result.opening.tone) == (("GET /cart", "p50", 3, TOO_FEW), Tone.DOUBTFUL)
     assert rule in result.opening.lines[-1].text
     assert not [line for line in comparison_lines(result) if " p99 " in line and " x " in line]

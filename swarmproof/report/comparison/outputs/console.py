@@ -98,7 +98,7 @@ def _table_lines(whole: Table) -> list[str]:
     table = whole.shortened()
     if not table.rows:
         return []
-    names = [row[0] * (not place or row[0] != table.rows[place - 1][0]) for place, row in enumerate(table.rows)]
+    names = [row[0] * (not place) for subject in table.subjects() for place, row in enumerate(subject)]
     unnamed = _aligned([table.head, *(["", *row[1:]] for row in table.rows)], table.left)
     room = len(table.head[0]) + max(0, _CONSOLE_WIDTH - max(map(len, unnamed)))
     named = [[name * (len(name) <= room), *row[1:]] for name, row in zip(names, table.rows, strict=True)]

@@ -43,11 +43,19 @@ class Table:
     total: Sequence[Sequence[str]] = ()
     #: False if a cell may hold more than names, figures and our own words.
     is_public: bool = True
+    #: Whether adjacent rows with the same first cell are of one subject.
+    is_grouped: bool = False
     #: The count of the subjects that `shortened` has left out.
     more: str = ""
 
+    def subjects(self) -> list[list[Sequence[str]]]:
+        """Return the rows of each."""
+        if not self.is_grouped:
+            return [[row] for row in self.rows]
+        return [list(rows) for _, rows in groupby(self.rows, key=lambda row: row[0])]
+
     def shortened(self) -> Table:
-        subjects = [list(rows) for _, rows in groupby(self.rows, key=lambda row: row[0])]
+        subjects = self.subjects()
         rows = [row for subject in subjects[:MOST_SUBJECTS] for row in subject]
         more = and_more(len(subjects) - MOST_SUBJECTS, after="; the page (--html) has all", number=count)
         return replace(self, rows=[*rows, *self.total], total=(), more=more)
@@ -83,12 +91,12 @@ def pair_tables(result: PairResult, *, is_whole: bool = False) -> list[Table]:
     settings = [[entry.what, entry.a, entry.b] for entry in found.differences]
     ends = changed_end_rows(found.changed_ends)
     tables = [
-        Table("operations", "Requests", ("request", *_FIGURE_COLUMNS), requests, (0, 1, 5), total),
+        Table("operations", "Requests", ("request", *_FIGURE_COLUMNS), requests, (0, 1, 5), total, is_grouped=True),
         Table("alone", "New and missing requests", ("request", "runs"), alone if is_whole else [], (0, 1)),
-        Table("ends", "Requests that now end elsewhere", CHANGED_END_COLUMNS, ends, (0, 1)),
+        Table("ends", "Requests that now end elsewhere", CHANGED_END_COLUMNS, ends, (0, 1), is_grouped=True),
         Table("ledgers", "Ledgers", ("ledger", "A", "B"), found.ledgers),
         Table("recovery", "Recovery", ("recovery (min / median / max)", "A", "B"), recovery),
-        Table("metrics", "Metrics", ("metric", *_FIGURE_COLUMNS), of_metrics, (0, 1, 5)),
+        Table("metrics", "Metrics", ("metric", *_FIGURE_COLUMNS), of_metrics, (0, 1, 5), is_grouped=True),
         Table("checks", "Checks", ("check", "A", "B"), checks, (0, 1, 2), is_public=not is_whole),
         Table("differences", "Settings that differ", ("setting", "A", "B"), settings, (0, 1, 2), is_public=False),
     ]
@@ -165,9 +173,9 @@ def names_table(result: TrendResult, last_runs: int) -> Table:
 
 
 def runs_table(trend: Trend) -> Table:
-    """The newest run is first. Columns that would not tell the runs apart are left out."""
+    """The newest run is first. Columns that are empty, or have one plan, are left out."""
     rows = [_run_cells(row) for row in reversed(trend.runs)]
-    unused = {name for name in ("first write", "labels") if all(row[name] in ("–", "") for row in rows)}
+    unused = {name for name in ("p99.9", "first write", "labels") if all(row[name] in ("–", "") for row in rows)}
     unused |= {"plan"} if len({row["plan"] for row in rows}) == 1 else set()
     head = [name for name in rows[0] if name not in unused]
     left = tuple(place for place, name in enumerate(head) if name in ("run", "started", "plan", "verdict", "labels"))

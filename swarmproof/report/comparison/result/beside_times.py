@@ -109,8 +109,8 @@ def loss_lines(sides: Sequence[Side]) -> Iterator[Line]:
     for side, texts in reversed(list(zip(sides, losses, strict=True))):
         if not (texts or side is sides[0] or side is sides[-1]):
             continue
-        text = "; ".join(texts) or kept_text(side.run.stored) or "not checked"
-        has_lost = bool(side.run.stored.losses and side.run.stored.losses.lost)
+        text = "; ".join(texts) or kept_text(side.run.stored) or side.run.result.lost
+        has_lost = any(check.facts.lost_writes or check.ledger.lost for check in side.run.stored.checks)
         brief = f"{'lost writes' if has_lost else 'wrong data'} in {side.word}" * bool(texts)
         tone = Tone.NEUTRAL if not texts else Tone.BAD if side is sides[-1] else Tone.DOUBTFUL
         lines.append(Line("lost", f"in {side.word}: {text}", tone, brief))

@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from swarmproof.core.listing import name_some
-from swarmproof.report.comparison.drift import LEAST_RISE, LEAST_RUNS, has_drifted, runs_since_jump
+from swarmproof.report.comparison.drift import LEAST_RUNS, has_drifted, runs_since_jump
 from swarmproof.report.comparison.estimates import HIGHER, LOWER, TOO_FEW, WITHIN
 from swarmproof.report.comparison.name_trends import LEAST_REQUESTS, NameTrend, comparable
 from swarmproof.report.comparison.result.beside_times import (
@@ -70,9 +70,9 @@ class _Series:
     ) -> Shift | None:
         """Return None unless two runs have the figure."""
         points = self._points(values)
-        noise = f"the noise between {len(points)} runs"
+        noise = f"the noise of {len(points)} runs"
         if has_risen:
-            says, words, first = HIGHER, f"it has drifted {noise_words(HIGHER, noise)}", min(points)
+            says, words, first = HIGHER, f"drifted {noise_words(HIGHER, noise)}", min(points)
         elif self.has_newest and len(points) >= LEAST_RUNS:
             says, words, first = self._judge(points, noise)
         else:
@@ -93,7 +93,7 @@ class _Series:
         places, values, figures = list(points), list(points.values()), max(1, self._figures)
         for says, series in ((HIGHER, values), (LOWER, [1 / value for value in values])):
             if runs := runs_since_jump(series, figures):
-                words = f"{noise_words(says, noise)}, but only for {some(runs, 'run')} so far"
+                words = f"{noise_words(says, noise)}, for {some(runs, 'run')} so far"
                 return says, words, places[-runs - 1]
         says = LOWER if has_drifted(values[::-1], figures) else WITHIN
         return says, noise_words(says, noise), places[0]
@@ -106,7 +106,8 @@ def result_of_trend(runs: Sequence[Contents], *, with_changes: bool = False) -> 
     timed = [one for one in trend.names if sum(map(bool, one.counts)) > 1]
     longest = _longest_response(trend, runs, series.measured)
     by_name = [[*series.of_name(one), *(shift for shift in longest if shift.name == one.name)] for one in timed]
-    times = Times.of(by_name, (), LEAST_RISE, _rule(trend, series, settings))
+    # The tests of a trend have a least change of their own.
+    times = Times.of(by_name, (), 0, _rule(trend, series, settings))
     is_blind = times.is_blind or not (series.has_newest and trend.runs[-1].count)
     others = list(_other_lines(trend, runs))
     if settings and not is_blind:
@@ -146,7 +147,7 @@ def _rule(trend: Trend, series: _Series, settings: Sequence[str]) -> str:
 
 def _whole_runs(trend: Trend, series: _Series) -> Iterator[tuple[Shift, Line]]:
     rates = series.shift(ALL_REQUESTS, "the rate", Unit.PER_SECOND, [row.rate for row in trend.runs])
-    if rates and rates.is_clear(LEAST_RISE):
+    if rates and rates.is_clear(0):
         tone = Tone.BAD if rates.says == LOWER else Tone.NEUTRAL
         yield rates, Line("rate", rates.text, tone, f"a {rates.says} rate")
 

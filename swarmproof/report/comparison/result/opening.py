@@ -148,7 +148,7 @@ class Times:
         yield from _of_shifts("slower", slower, Tone.BAD, f"{_subject(slower)} slower")
         if suspects:
             yield from _of_shifts("unclear", suspects, Tone.DOUBTFUL, f"{_subject(suspects)} possibly slower")
-        elif self.is_blind and not slower:
+        elif self.is_blind and not (slower and self.judged):
             largest = [one for one in unclear if one.says == TOO_FEW and round(one.ratio, 2) != 1]
             yield from (Line("unclear", one.text, Tone.DOUBTFUL) for one in largest[:MOST_LINES])
         yield from _of_shifts("faster", faster, Tone.GOOD, f"{_subject(faster)} faster")
