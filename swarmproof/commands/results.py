@@ -133,16 +133,18 @@ def export(
 
 
 def trend(
-    reports: Annotated[list[Path], typer.Argument(metavar="PATH...", help="Runs, or F00D's JSON reports.")],
+    reports: Annotated[list[Path], typer.Argument(metavar="PATH...", help="F00D's performance reports (JSON).")],
     html: Annotated[
         Path | None,
         typer.Option("--html", metavar="FILE", help="Trend page of the runs; by default in their parent directory."),
     ] = None,
-    markdown: Markdown = None,
+    markdown: Annotated[
+        Path | None, typer.Option("--markdown", metavar="FILE", help="Also write the trend of the runs as Markdown.")
+    ] = None,
 ) -> None:
-    """Show what changed over several runs, or over several F00D reports. `--html` and `--markdown` are for runs.
+    """Show how response times changed over several F00D reports. For runs, use `report`.
 
-    Example: `swarmproof trend runs/*`, `swarmproof trend test-reports/*.json`
+    Example: `swarmproof trend test-reports/*.json`
     """
     if others := trend_of_paths(with_patterns_expanded(reports), Printer(), html, markdown):
         show_trend(others, say)
