@@ -20,6 +20,8 @@ MOST_LINES: Final = 3
 ALL_REQUESTS: Final = "all requests"
 ONE_RESPONSE: Final = "one response cannot be told from noise"
 UNCHANGED: Final = "nothing changed"
+#: A headline has so many parts, the worst ones.
+_MOST_BRIEFS: Final = 3
 #: The median stands for a request, unless a higher percentile has changed by so many times its factor.
 _TAIL_FACTOR: Final = 2
 
@@ -217,7 +219,7 @@ class Opening:
             lines = [found.sameness("no response time" if any(line.brief for line in rest) else "nothing")]
         lines += rest
         worst_first = sorted((line for line in lines if line.brief), key=lambda line: list(Tone).index(line.tone))
-        headline = ", ".join(dict.fromkeys(line.brief for line in worst_first)) or UNCHANGED
+        headline = ", ".join([*dict.fromkeys(line.brief for line in worst_first)][:_MOST_BRIEFS]) or UNCHANGED
         tone = worst_first[0].tone if worst_first else Tone.GOOD
         return cls(headline, tone, lines, [*found.shifts, *(shift for shift, _ in figures)])
 
