@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Final
 
 from swarmproof.records.measurements.performance_report import (
     PERCENTILE_METHOD,
@@ -10,8 +9,6 @@ from swarmproof.records.measurements.performance_report import (
     PerformanceReportError,
     read_report,
 )
-
-_PERCENTILES: Final = (("p50", "p50_ms"), ("p95", "p95_ms"), ("p99", "p99_ms"))
 
 
 class TrendError(Exception):
@@ -42,9 +39,9 @@ def trend(paths: Sequence[Path], say: Callable[[str], None]) -> None:
     if len(measured) > 1:
         first, last = measured[0]["metrics"], measured[-1]["metrics"]
         say(f"newest against oldest of {len(measured)}; these reports cannot tell a change from the noise between runs")
-        for name, key in _PERCENTILES:
+        for key in ("p50_ms", "p95_ms", "p99_ms"):
             if (before_ms := first[key]) and (now_ms := last[key]):
-                say(f"{name} went from {before_ms:.2f} ms to {now_ms:.2f} ms, {now_ms / before_ms:.2f} x")
+                say(f"{key[:3]} went from {before_ms:.2f} ms to {now_ms:.2f} ms, {now_ms / before_ms:.2f} x")
     say(f"{'time':<24} {'samples':>8} {'mean':>9} {'p50':>9} {'p95':>9} {'p99':>9}  {'p95 changed':>11}")
     before: float | None = None
     for report, path in reports:
