@@ -15,9 +15,10 @@ from swarmproof.records.examples.folding import Shapes
 from swarmproof.records.examples.selection import Words, words_of
 from swarmproof.records.examples.stored import Example
 from swarmproof.records.run.load_info import LoadInfo, RequestError, UserError
+from swarmproof.report.numbers import some
 from swarmproof.report.terminal import printable
 
-#: So many reasons are told where people read; all of them stand in run.json.
+#: The console and the files for CI have so many reasons. The report has all.
 MOST_ROWS: Final = 20
 #: A reason that is told is cut to this: the first words of a page of HTML say as much as all of it.
 MOST_CHARS: Final = 200
@@ -164,7 +165,7 @@ def folded(failures: Iterable[Failure]) -> list[Failure]:
     return sorted(found, key=lambda failure: (-failure.count, failure.operation, failure.text))
 
 
-def failure_rows(failures: Sequence[Failure]) -> list[tuple[int, str, str]]:
+def failure_rows(failures: Sequence[Failure], most: int = MOST_ROWS) -> list[tuple[int, str, str]]:
     """Count, operation and reason for people to read: cut, and a last row for all that are not shown."""
     rows = [
         (
@@ -172,10 +173,10 @@ def failure_rows(failures: Sequence[Failure]) -> list[tuple[int, str, str]]:
             failure.operation,
             _joined(", after ", with_replies(failure.text, failure.replies), failure.preceded_by),
         )
-        for failure in interruptible(failures[:MOST_ROWS])
+        for failure in interruptible(failures[:most])
     ]
-    if others := failures[MOST_ROWS:]:
-        rows.append((sum(failure.count for failure in others), "", f"{len(others)} more rows: see run.json"))
+    if others := failures[most:]:
+        rows.append((sum(failure.count for failure in others), "", f"in {some(len(others), 'more row')} of the report"))
     return rows
 
 

@@ -15,6 +15,7 @@ from typing import Final
 
 from swarmproof.core.listing import and_more
 from swarmproof.core.redaction.urls import without_path_tokens
+from swarmproof.records.breakdown.figures import Figures
 from swarmproof.records.breakdown.table import MAX_STAGES, Breakdown
 from swarmproof.records.run_directory import write_atomically
 from swarmproof.report.causes.split import split_of
@@ -22,6 +23,7 @@ from swarmproof.report.changes.cells import Grid, grid_of
 from swarmproof.report.contents import Contents
 from swarmproof.report.elections.measuring import Election
 from swarmproof.report.ledgers import EDIT_COLUMNS, LEDGER_COLUMNS, edit_rows, ledger_rows
+from swarmproof.report.names import short_name
 from swarmproof.report.published.lines import Line, answer_lines, detail_lines, public
 from swarmproof.report.terminal import printable
 from swarmproof.report.text.closing import LABEL_WIDTH
@@ -32,10 +34,13 @@ from swarmproof.report.topics.metrics import left_out, metric_table, selected
 from swarmproof.report.topics.queries import QueriesView, queries_view
 from swarmproof.report.topics.races import RACE_COLUMNS, Race, races_of
 from swarmproof.report.topics.table import folding_text, percentile_table
+from swarmproof.report.topics.worst_rows import worst_names
 from swarmproof.report.wording import encodable
 
-#: Operations in a table, the busiest first: a comment has room for some 65,000 characters.
+#: The rows of a table: a comment has room for some 65,000 characters.
 MOST_OPERATIONS: Final = 40
+#: A name without spaces does not wrap, so a longer one would push the figures out of sight.
+_NAME_CHARS: Final = 80
 #: What no Markdown gives a meaning within a line. A dot before a letter could make a link, as in `www.example.com`.
 _INERT: Final = re.compile(r"(?:[^\W_]|[ ,/%()+×→–≈≥-]|\.(?!\w)|(?<=\d)\.)*+")
 
@@ -54,14 +59,15 @@ def write_markdown(path: Path, text: str) -> None:
 def run_markdown(contents: Contents) -> str:
     """The end of a run: its answers, its tables, its failures and its checks."""
     store = contents.latency
-    names = sorted(store.operations(), key=lambda name: -store.summary(name).count)
+    rows = [Figures.of(store, name) for name in store.operations()]
+    names = worst_names(sorted(rows, key=lambda row: -row.summary.count), MOST_OPERATIONS)
     metrics = selected(contents.latency.metrics)
     parts = [
         f"### {inline(contents.title)}: {inline(contents.result.shown_headline)}",
         labelled_block(answer_lines(contents)),
         *(_changes(grid_of(contents.changes)) if contents.changes.has_faults else ()),
-        table(*percentile_table(store, [*names[:MOST_OPERATIONS], None] if names[1:] else names)),
-        _left_out(len(names)),
+        table(*percentile_table(store, [*names, None] if names[1:] else names)),
+        _left_out(len(rows)),
         inline(lateness_text(store, public)),
         folding_text(store),
         *_breakdown(contents.breakdown),
@@ -155,7 +161,8 @@ def _reference(match: re.Match[str]) -> str:
 
 def table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
     """The first column holds names, the others figures; "" without rows. Tokens in paths are hidden."""
-    return verbatim_table(head, ([*map(without_path_tokens, row)] for row in rows))
+    hidden = (map(without_path_tokens, row) for row in rows)
+    return verbatim_table(head, ([short_name(name, _NAME_CHARS), *cells] for name, *cells in hidden))
 
 
 def verbatim_table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> str:

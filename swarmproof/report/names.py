@@ -7,10 +7,10 @@ from typing import Any, Final
 NAME_CHARS: Final = 48
 
 
-def short_name(name: str) -> str:
+def short_name(name: str, chars: int = NAME_CHARS) -> str:
     """Leave out the middle, because similar URLs mostly differ at their ends."""
-    half = NAME_CHARS // 2
-    return name if len(name) <= NAME_CHARS else f"{name[: half - 1]}…{name[-half:]}"
+    half = chars // 2
+    return name if len(name) <= chars else f"{name[: half - 1]}…{name[-half:]}"
 
 
 def with_short_names(text: str, names: Iterable[str]) -> str:

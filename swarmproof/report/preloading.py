@@ -24,7 +24,7 @@ _MODULES: Final = (
 _TEMPLATES: Final = (
     *("run.html", "base.html", "macros.html", "generator.html", "page.css", "charts.js", "timeline.js"),
     *("first_screen.html", "first_screen.js", "changes.html", "checks.html", "load.html", "load.js", "hops.html"),
-    *("examples.html", "tables.css", "tables.js"),
+    *("examples.html", "slowest.html", "tables.css", "tables.js", "page.js"),
 )
 #: Those that a run with servers and faults adds.
 _OF_SUPERVISOR: Final = (

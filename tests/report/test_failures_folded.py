@@ -65,7 +65,7 @@ def test_many_reasons_are_counted_and_long_ones_cut() -> None:
     words = [Failure("x", chr(ord("α") + number) * 2 * MOST_CHARS, 1) for number in range(MOST_ROWS + 7)]
     rows = failure_rows(folded(words))
     assert len(rows) == MOST_ROWS + 1
-    assert rows[-1] == (7, "", "7 more rows: see run.json")
+    assert rows[-1] == (7, "", "in 7 more rows of the report")
     assert {len(text) for _, _, text in rows[:-1]} == {MOST_CHARS}
 
 

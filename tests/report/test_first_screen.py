@@ -175,9 +175,7 @@ def test_a_crowded_run_fits_and_its_text_stays_text(page, loss, tmp_path, monkey
     expect(page.locator('#timeline .annotation-text:text-is("kill")').first).to_be_visible()
     page.select_option("#operation", index=1)
     assert page.evaluate("Math.max(...timeline.data.find(trace => trace.name === 'succeeded').y)") == 10
-    assert 4 <= page.locator("#changes tbody tr:visible").count() <= 10
-    page.locator("#all-rows").click()
-    expect(page.locator("#changes tbody tr:visible")).to_have_count(60)
+    expect(page.locator("#changes tbody tr")).to_have_count(60)
     page.locator("#full-text").click()
     assert page.locator(".lead").evaluate("node => node.scrollHeight <= node.clientHeight + 1")
 
@@ -207,7 +205,7 @@ def test_the_rows_of_the_servers_are_not_hidden_with_those_of_the_requests(page,
     contents, path = with_queries(loss[0], tmp_path, a=([0] * 9, 5), b=([0] * 9, 0)), tmp_path / "report.html"
     path.write_text(render_html(contents), encoding="utf-8")
     page.goto(path.as_uri(), timeout=200_000)
-    expect(page.locator("#all-rows")).to_have_text("Show all 16 rows")  # with the total
+    expect(page.locator("#changes input")).to_have_attribute("placeholder", "Filter 15 rows")
     expect(page.locator("#queries tbody tr:visible")).to_have_count(2)
 
 

@@ -197,24 +197,23 @@ def slowest_records(contents: Contents) -> list[dict[str, Any]]:
 
 
 def slowest_view(contents: Contents) -> dict[str, Any]:
-    """Return a `note`, and a group of examples for each name. Those of missed limits are open."""
+    """Return the `rows` of the page's table and a `note`. The names of missed limits come first, and unfold it."""
     missed = {limit.example.operation for limit in missed_limits(contents)}
-    groups: dict[str, dict[str, Any]] = {}
-    for example in shown_examples(contents):
-        name = example.operation
-        empty = {"title": name, "reason": f"up to {_duration(example.took_ns)}", "is_open": name in missed}
-        groups.setdefault(name, empty | {"examples": []})["examples"].append({"facts": _facts(example, contents)})
+    examples = sorted(shown_examples(contents), key=lambda example: example.operation not in missed)
     is_private = contents.run.file(PRIVATE_SLOWEST).exists()
     note = f"Logs are private, so these examples are only in {PRIVATE_SLOWEST} in the run directory."
-    return {"note": note if is_private else "", "groups": list(groups.values())}
+    return {
+        "rows": [_row(example, contents) for example in examples],
+        "longest": _duration(max((example.took_ns for example in examples), default=0)),
+        "is_open": bool(missed),
+        "note": note if is_private else "",
+    }
 
 
-def _facts(example: Example, contents: Contents) -> list[tuple[str, str]]:
+def _row(example: Example, contents: Contents) -> tuple[str, str, str, list[tuple[str, str]]]:
     exchange, sent_ns = example.exchange, example.at_ns - example.took_ns + example.unsent_ns
     facts = [
-        ("response time", _duration(example.took_ns)),
         ("phases", _phases_text(example)),
-        ("sent", f"{contents.elapsed_s(sent_ns):.1f} s ({_clock_time(example)})"),
         ("request", exchange.request),
         ("status", exchange.status),
         ("error", exchange.error),
@@ -222,4 +221,5 @@ def _facts(example: Example, contents: Contents) -> list[tuple[str, str]]:
         ("Server-Timing", example.server_timing),
         ("task", example.task),
     ]
-    return [fact for fact in facts if fact[1]]
+    sent = f"{contents.elapsed_s(sent_ns):.1f} s ({_clock_time(example)})"
+    return example.operation, _duration(example.took_ns), sent, [fact for fact in facts if fact[1]]

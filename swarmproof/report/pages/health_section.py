@@ -12,7 +12,8 @@ from swarmproof.report.templating import render
 from swarmproof.report.text.lines import generator_texts
 
 #: More changes of state than this say nothing more to a reader.
-_MOST_CHANGES: Final = 100
+#: A breaker can change once a second for hours, in each process. A browser still sorts this many rows at once.
+_MOST_CHANGES: Final = 2000
 
 
 def targets_section(contents: Contents) -> str:

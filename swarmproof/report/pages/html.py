@@ -145,7 +145,9 @@ def _without_plotly(contents: Contents) -> str:
         metric_columns=metric_columns,
         metric_rows=metric_rows,
         ends=(END_COLUMNS, end_rows(contents)),
-        failures=[(count(number), operation, text) for number, operation, text in failure_rows(contents.failures)],
+        failures=[
+            (count(number), *texts) for number, *texts in failure_rows(contents.failures, len(contents.failures))
+        ],
         examples=examples_view(
             contents.run,
             *within_reach(contents.failure_examples, read_example_logs(contents.run), contents.reach, contents.faults),

@@ -23,12 +23,11 @@ def _section(contents: Contents, *, are_violations: bool) -> str:
     if not kinds:
         return ""
     examples = _of_each_row([example for example in contents.examples if example.kind in kinds])
+    counts = sorted(contents.violations.items(), key=lambda entry: (-entry[1], entry[0]))
     return render(
         "violations.html",
         are_violations=are_violations,
-        rows=[
-            (kind, name, count(number)) for (kind, name), number in sorted(contents.violations.items()) if kind in kinds
-        ],
+        rows=[(kind, name, count(number)) for (kind, name), number in counts if kind in kinds],
         examples=[(contents.elapsed_s(example.at_ns), example, *_payloads(example)) for example in examples],
     )
 

@@ -10,7 +10,7 @@ from swarmproof.core.redaction.urls import without_path_tokens
 from swarmproof.judge.answers import Value
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds import FAILURE_LIMIT, RECOVERY_LIMIT, THRESHOLDS
-from swarmproof.judge.questions import DATA, FAILING, MISSED, NOTED, RECOVERY, REPLIES, TEST, UNKNOWN, VALID
+from swarmproof.judge.questions import DATA, FAILING, INVALID, MISSED, NOTED, RECOVERY, REPLIES, TEST, UNKNOWN, VALID
 from swarmproof.judge.verdict import NOTHING_CLAIMED
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.report.causes.overload import explained_steps, overload_advice, overload_line
@@ -28,6 +28,7 @@ from swarmproof.report.topics.load_account import load_summary
 from swarmproof.report.topics.losses import kept_text, losses_by_check
 from swarmproof.report.topics.recovery import elections_text, recovery_text
 from swarmproof.report.topics.waiting import waiting_of, waiting_text
+from swarmproof.report.topics.worst_rows import in_reading_order
 from swarmproof.report.wording import what_happened
 
 SEE_REPORT: Final = "the console and report.html have the messages and examples"
@@ -86,7 +87,8 @@ def answer_lines(contents: Contents) -> list[Line]:
     if waiting := waiting_of(contents):
         lines.append(("waiting", public(waiting_text(waiting))))
     lines += [(label, public(text)) for label, text in _answers(contents)]
-    lines += [("limit", limit_text(limit)) for limit in stored.check(THRESHOLDS).limits.with_default]
+    limits = in_reading_order(stored.check(THRESHOLDS).limits.with_default, lambda limit: _severity(limit.verdict))
+    lines += _first([("limit", limit_text(limit)) for limit in limits])
     lines += [("limit", ABORTED)] * bool(stored.check(THRESHOLDS).limits.aborted)
     if result.decision:
         steps = [waiting_advice(contents), overload_advice(contents)]
@@ -121,19 +123,28 @@ def detail_lines(contents: Contents) -> list[Line]:
     """Return every kind of failure, and each fault, ledger, problem and check."""
     stored = contents.stored
     lines = [("failed", text) for text in failure_lines(contents)]
-    lines += [
-        ("reply", public(f"{kind}: {count(number)} × in {name}"))
-        for (kind, name), number in _merged(contents.violations.items()).most_common(MOST_ROWS)
-    ]
-    lines += [("fault", _fault_text(contents, fault)) for fault in contents.faults]
+    replies = _merged(contents.violations.items()).most_common()
+    lines += _first([("reply", public(f"{kind}: {count(number)} × in {name}")) for (kind, name), number in replies])
+    faults = contents.faults
+    if faults[MOST_ROWS:]:
+        faults = sorted(faults, key=lambda one: (not one.not_recovered, one.took_effect, -(one.times.outage_s or 0)))
+    lines += _first([("fault", _fault_text(contents, fault)) for fault in faults])
     lines += [("ledger", public(text)) for text in ledger_lines(stored)]
-    problems = list(dict.fromkeys((problem.effect, problem.text) for problem in problems_of(contents)))
-    lines += problems[:MOST_ROWS]
-    lines += [("", more)] if (more := and_more(len(problems) - MOST_ROWS)) else []
-    lines += [("check", public(f"{check.name}: {check_text(check)}")) for check in stored.checks if _has_run(check)]
+    lines += _first(list(dict.fromkeys((problem.effect, problem.text) for problem in problems_of(contents))))
+    checks = in_reading_order(list(filter(_has_run, stored.checks)), lambda check: _severity(check.verdict))
+    lines += _first([("check", public(f"{check.name}: {check_text(check)}")) for check in checks])
     if omissions := len(contents.result.not_checked):
         lines.append(("note", f"the report lists {some(omissions, 'thing')} that no check covered"))
     return [*lines, ("details", SEE_REPORT)]
+
+
+def _first(lines: list[Line]) -> list[Line]:
+    """Return the first lines of a kind, and one that counts the others."""
+    return [*lines[:MOST_ROWS], ("", more)] if (more := and_more(len(lines) - MOST_ROWS)) else lines
+
+
+def _severity(verdict: str) -> tuple[bool, bool]:
+    return verdict in (INVALID, MISSED), verdict == UNKNOWN
 
 
 def _has_run(check: StoredCheck) -> bool:

@@ -35,8 +35,11 @@ for (const pick of picks) {
   });
 }
 matchMedia("(prefers-color-scheme: dark)").addEventListener("change", redraw);
-for (const event of ["beforeprint", "afterprint"])
-  addEventListener(event, () => document.querySelectorAll(".js-plotly-plot").forEach(chart => Plotly.Plots.resize(chart)));
+addEventListener("paper", () => {
+  redraw();
+  // Plotly's own resizing waits for a timer, which is too late for the printer.
+  for (const chart of document.querySelectorAll(":is(.chart, #hop-chart).js-plotly-plot")) Plotly.relayout(chart, {autosize: true});
+});
 
 // One shape for all periods, because Plotly is slow with hundreds.
 function bands(periods, fillcolor, y0, y1) {

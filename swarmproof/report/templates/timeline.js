@@ -313,7 +313,6 @@ show(drawTimeline);
 new ResizeObserver(() => {
   if (timeline.layout.width !== timeline.clientWidth || timeline.layout.height !== timeline.clientHeight) drawTimeline();
 }).observe(timeline);
-matchMedia("print").addEventListener("change", drawTimeline);
 timeline.on("plotly_relayout", change => {
   if ("xaxis.range[0]" in change || "xaxis.range[1]" in change) zoom([...timeline.layout.xaxis.range]);
 });

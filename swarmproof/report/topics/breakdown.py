@@ -6,12 +6,12 @@ from typing import Final, NamedTuple
 
 from swarmproof.core.details import wants_details
 from swarmproof.core.listing import name_some
-from swarmproof.records.breakdown.figures import Figures
 from swarmproof.records.breakdown.table import USERS, Breakdown, StageRow
 from swarmproof.records.loads.profile import REQUESTS
 from swarmproof.report.names import short_name
 from swarmproof.report.numbers import ABOUT, count, rate, some
 from swarmproof.report.topics.table import aligned, supported_table
+from swarmproof.report.topics.worst_rows import badness, in_reading_order
 
 #: Without `--details`, each table has at most so many rows, so that the summary stays in view.
 BRIEF_ROWS: Final = 12
@@ -31,13 +31,10 @@ class Table(NamedTuple):
 def class_table(breakdown: Breakdown, most: int | None = None) -> Table:
     """Return a row for each of several classes. If they are more than `most`, the failing and the slowest are kept."""
     classes = breakdown.classes if len(breakdown.classes) > 1 else {}
-    names = sorted(sorted(classes, key=lambda name: _badness(classes[name]), reverse=True)[:most])
+    names = sorted(sorted(classes, key=lambda name: badness(classes[name]), reverse=True)[:most])
+    names = in_reading_order(names, lambda name: badness(classes[name]))
     columns, rows = supported_table([classes[name] for name in names])
     return Table(["user class", *columns[1:]], [[name, *row[1:]] for name, row in zip(names, rows, strict=True)])
-
-
-def _badness(figures: Figures) -> tuple[int, float]:
-    return figures.summary.failed + figures.summary.unknown, figures.summary.p95_us
 
 
 def stage_table(stages: Sequence[StageRow]) -> Table:

@@ -15,8 +15,6 @@ from swarmproof.report.numbers import count
 END_COLUMNS: Final = ("request", "ended on", "successes", "share")
 #: The console names so many forms, and so many pages of each.
 _NAMED: Final = 2
-#: The table has so many pages of one request.
-_MOST_PAGES: Final = 8
 
 
 class _Ends(NamedTuple):
@@ -38,15 +36,12 @@ def share_text(part: int, whole: int) -> str:
 
 
 def end_rows(contents: Contents) -> list[list[str]]:
-    """Return the rows for `END_COLUMNS`. Only the first row of a request has its name."""
-    rows = []
-    for ends in _redirected(contents):
-        pages, total = ends.pages.most_common(_MOST_PAGES), ends.pages.total()
-        if others := total - sum(number for _, number in pages):
-            pages.append((and_more(len(ends.pages) - _MOST_PAGES), others))
-        for place, (page, number) in enumerate(pages):
-            rows.append(["" if place else ends.label, page, count(number), share_text(number, total)])
-    return rows
+    """Return the rows for `END_COLUMNS`."""
+    return [
+        [ends.label, page, count(number), share_text(number, ends.pages.total())]
+        for ends in _redirected(contents)
+        for page, number in ends.pages.most_common()
+    ]
 
 
 def forms_text(contents: Contents, *, is_complete: bool = False) -> str:

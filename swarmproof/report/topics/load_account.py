@@ -25,6 +25,7 @@ from swarmproof.records.measurements.task_times import TaskEnds
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
+from swarmproof.report.topics.worst_rows import in_reading_order
 
 _CLASS_COLUMNS: Final = (
     "user class",
@@ -145,11 +146,14 @@ def account_tables(contents: Contents) -> dict[str, Any]:
     """Return the rows of the report's section."""
     classes, workers = _account(contents)
     end_columns = _END_COLUMNS if any(row.ends_by_task for row in classes) else ()
-    tasks = [
-        (row.name, name, count(runs) if runs else "never", *map(count, ends[: len(end_columns)]))
+    begun = [
+        (row.name, name, runs, row.ends_by_task.get(name, TaskEnds()))
         for row in classes
         for name, runs in row.tasks_run.items()
-        for ends in [row.ends_by_task.get(name, TaskEnds())]
+    ]
+    tasks = [
+        (user_class, name, count(runs) if runs else "never", *map(count, ends[: len(end_columns)]))
+        for user_class, name, runs, ends in in_reading_order(begun, lambda task: (task[3].failed, not task[2]))
     ]
     connected = {row.name: row.recorded.connections for row in classes if row.recorded.connections.opened}
     figures = {name: connection_figures(connections) for name, connections in connected.items()}

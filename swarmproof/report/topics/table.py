@@ -17,6 +17,7 @@ from swarmproof.report.changes.detection import FACTOR, NOTICEABLE_US
 from swarmproof.report.names import short_name
 from swarmproof.report.numbers import count, rate, some, times_of
 from swarmproof.report.topics.generator import lateness_text
+from swarmproof.report.topics.worst_rows import GLANCE_ROWS, badness, in_reading_order, worst_names
 
 COLUMNS: Final = (
     "operation", "count", "failed", "unknown", "rate/s", "p50", "p90", "p95", "p99", "p99.9", "p99.99", "max"
@@ -25,10 +26,6 @@ _PERCENTS: Final = (50, 90, 95, 99, 99.9, 99.99)
 _CELL: Final = 9
 #: The table and the summary then fit on one tall screen.
 MAX_ROWS: Final = 30
-#: So many of them are kept for the busiest names, which URLs that each failed once would displace.
-_BUSIEST: Final = 20
-#: More rows cannot be read at a glance, so a longer table leaves out the connections that never failed.
-_ROWS_WITH_CONNECTIONS: Final = 12
 #: The console has these only with `--details`.
 _DETAILED_COLUMNS: Final = ("p90", "p99.99")
 
@@ -49,10 +46,9 @@ def names_with_total(store: LatencyStore) -> list[str | None]:
 def percentile_table(
     store: LatencyStore, names: Sequence[str | None], kind: str = RESPONSE
 ) -> tuple[list[str], list[list[str]]]:
-    """Return the `supported_table` of these names. None stands for all requests."""
-    return supported_table(
-        [Figures.of(store, name, kind) if name is not None else total_row(store, names, kind) for name in names]
-    )
+    """Return the `supported_table` of these names, in reading order. None stands for all requests, which come last."""
+    rows = in_reading_order([Figures.of(store, name, kind) for name in names if name is not None], badness)
+    return supported_table([*rows, total_row(store, names, kind)] if None in names else rows)
 
 
 def total_row(store: LatencyStore, names: Iterable[str | None], kind: str = RESPONSE, label: str = "all") -> Figures:
@@ -94,37 +90,30 @@ def sent_late(store: LatencyStore) -> list[str | None]:
 
 def console_table(store: LatencyStore, *, with_total: bool = True) -> list[str]:
     """Return the aligned rows and their notes. Without `--details`, a long table is shortened, and so are its names."""
-    if not (every := [Figures.of(store, name) for name in store.operations()]):
+    if not (every := {name: Figures.of(store, name) for name in store.operations()}):
         return []
-    is_brief, rows = not wants_details(), [figures.summary for figures in every]
-    connections = _plain_connections(store, rows) if is_brief else set()
-    rare = _rare_names([row for row in rows if row.operation not in connections]) if is_brief else set()
-    omitted = connections | rare
-    shown = [figures for figures in every if figures.summary.operation not in omitted]
-    total = [total_row(store, (figures.summary.operation for figures in shown))] if with_total and every[1:] else []
+    is_brief = not wants_details()
+    connections = _plain_connections(store, [figures.summary for figures in every.values()]) if is_brief else set()
+    rows = [figures for name, figures in every.items() if name not in connections]
+    names = worst_names(rows, MAX_ROWS if is_brief else len(rows))
+    shown, omitted = [every[name] for name in names], every.keys() - connections - set(names)
+    total = [total_row(store, names)] if with_total and len(every) > 1 else []
     columns, texts = supported_table(shown + total, _DETAILED_COLUMNS if is_brief else ())
     lines = aligned([columns, *([short_name(name) if is_brief else name, *cells] for name, *cells in texts)])
-    return lines + _omission_note(rare) + _notes(store, [figures.summary for figures in shown])
+    return lines + _omission_note(omitted) + _notes(store, [figures.summary for figures in shown])
 
 
 def _plain_connections(store: LatencyStore, rows: Sequence[Summary]) -> set[str]:
     """Return the rows of connections that a long table of requests can do without."""
     names = set(store.rows_in(Role.CONNECT))
-    if len(rows) <= _ROWS_WITH_CONNECTIONS or len(names) == len(rows):
+    if len(rows) <= GLANCE_ROWS or len(names) == len(rows):
         return set()
     return {row.operation for row in rows if row.operation in names and not (row.failed or row.unknown)}
 
 
-def _rare_names(rows: Sequence[Summary]) -> set[str]:
-    """Return the names beyond `MAX_ROWS`. The busiest are kept, and then those with the most failures."""
-    others = sorted(rows, key=lambda row: row.count, reverse=True)[_BUSIEST:]
-    others.sort(key=lambda row: row.failed + row.unknown, reverse=True)
-    return {row.operation for row in others[MAX_ROWS - _BUSIEST :]}
-
-
-def _omission_note(rare: Collection[str]) -> list[str]:
-    advice = "; if URLs differ only in their values, group them with name=" * any("/" in name for name in rare)
-    return [f"not shown: {some(len(rare), 'more name')} (--details){advice}"] if rare else []
+def _omission_note(omitted: Collection[str]) -> list[str]:
+    advice = "; if URLs differ only in their values, group them with name=" * any("/" in name for name in omitted)
+    return [f"not shown: {some(len(omitted), 'more name')} (--details){advice}"] if omitted else []
 
 
 def _notes(store: LatencyStore, rows: Sequence[Summary]) -> list[str]:

@@ -24,6 +24,7 @@ from swarmproof.report.templating import render
 from swarmproof.report.terminal import printable, printable_lines
 from swarmproof.report.text.lines import STYLE_OF_VERDICT
 from swarmproof.report.text.printer import Printer
+from swarmproof.report.topics.worst_rows import in_reading_order
 from swarmproof.supervisor.search.trial import SeriesTrial
 
 SUMMARY_HTML: Final = "summary.html"
@@ -168,11 +169,18 @@ def not_checked_in(trials: Sequence[SeriesTrial]) -> list[str]:
     ]
 
 
+def _page_rows(summary: SeriesSummary) -> list[TrialRow]:
+    """Many verdicts begin with the worst. The steps of a capacity search keep their order, which is a curve."""
+    if "verdict" not in summary.columns:
+        return list(summary.rows)
+    return in_reading_order(summary.rows, lambda row: (row.colour == "invalid", row.colour != "valid"))
+
+
 def write_summary(summary: SeriesSummary, folder: Path, also_markdown: Path | None) -> Iterator[str]:
     """Yields a sentence for each file that cannot be written."""
     files = {
         folder / SUMMARY_JSON: as_json_text(summary),
-        folder / SUMMARY_HTML: render("series.html", summary=summary, hidden=redact),
+        folder / SUMMARY_HTML: render("series.html", summary=summary, rows_in_order=_page_rows(summary), hidden=redact),
         folder / SUMMARY_MARKDOWN: _markdown(summary, ""),
     }
     if also_markdown is not None:

@@ -192,7 +192,7 @@ def test_every_output_shows_the_change_and_no_token(shop):
 
 def test_a_run_shows_where_each_form_led(shop):
     run = shop([f"/orders/{number}" for number in range(6)] + ["/basket"] * 3 + [None])
-    rows = [[FORM, "/orders/#", "6", "60%"], ["", "/basket", "3", "30%"], ["", "(no redirect)", "1", "10%"]]
+    rows = [[FORM, "/orders/#", "6", "60%"], [FORM, "/basket", "3", "30%"], [FORM, "(no redirect)", "1", "10%"]]
     assert end_rows(run) == rows
     assert "/basket" in forms_text(run)
     assert not end_rows(shop([None] * 9))

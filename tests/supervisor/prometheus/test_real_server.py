@@ -116,7 +116,7 @@ def test_phases_have_their_own_scrapes_and_the_page_draws_them_on_the_timeline(t
     with chromium(tmp_path / "profile") as browser:
         page = browser.context.new_page()
         page.goto(result.directory.file("report.html").as_uri())
-        assert page.inner_text("#queries .major th") == name
+        assert page.inner_text("#queries .major td") == name
         page.evaluate("zoom([2, 9])")
         axes = (
             "[timeline, document.getElementById('query-chart')].map(({layout}) => [layout.width, layout.xaxis.range])"

@@ -12,7 +12,7 @@ from swarmproof.supervisor.search.capacity.loads import per_second
 from swarmproof.supervisor.search.capacity.step import CapacityStep
 from swarmproof.supervisor.search.capacity.window import name_of
 
-_WIDTH, _HEIGHT = 900, 340
+_WIDTH, _HEIGHT = 900, 356
 _LEFT, _RIGHT, _TOP, _BOTTOM = 62, 876, 26, 296
 
 
@@ -44,8 +44,9 @@ def latency_chart(
         parts.append(element("line", "grid", x1=x_of(tick), x2=x_of(tick), y1=_TOP, y2=_BOTTOM))
         parts.append(element("text", None, per_second(tick), x=x_of(tick), y=_BOTTOM + 16, text_anchor="middle"))
     what = "started tasks" if unit == TASKS else "successful requests"
-    caption = f"{what} a second (green: the step passed, red: failed, yellow: unknown)"
-    parts.append(element("text", None, caption, x=(_LEFT + _RIGHT) / 2, y=_HEIGHT - 6, text_anchor="middle"))
+    captions = f"{what} a second", "green: the step passed, red: failed, yellow: unknown"
+    for caption, y in zip(captions, (_HEIGHT - 22, _HEIGHT - 6), strict=True):
+        parts.append(element("text", None, caption, x=(_LEFT + _RIGHT) / 2, y=y, text_anchor="middle"))
     if capacity is not None:
         left, middle, right = map(x_of, capacity)
         parts.append(element("rect", "range", x=left, y=_TOP, width=right - left, height=_BOTTOM - _TOP))
