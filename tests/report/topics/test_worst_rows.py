@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+from swarmproof.core.details import DETAILS_VARIABLE
 from swarmproof.judge.verdict import Check, Verdict
 from swarmproof.records.breakdown.figures import Figures
 from swarmproof.records.measurements.histogram import Histogram
@@ -27,7 +28,8 @@ def test_no_kind_of_bad_row_displaces_another():
     assert worst_names(rows, len(rows)) == [one.summary.operation for one in rows]
 
 
-def test_the_console_has_the_worst_names_and_counts_the_rest():
+def test_the_console_has_the_worst_names_and_counts_the_rest(monkeypatch):
+    monkeypatch.delenv(DETAILS_VARIABLE, raising=False)
     _, *rows, total, note = console_table(many_names().latency)
     assert [line.split("  ")[0] for line in rows[:2]] == [FAILING, SLOW]
     assert (len(rows), total.split()[0]) == (MAX_ROWS, "all")
