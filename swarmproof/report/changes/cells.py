@@ -40,6 +40,7 @@ class Grid(NamedTuple):
     lines: list[Line]
     #: Which figures are estimates; "" if none is.
     note: str = ""
+    total: Line | None = None
 
 
 class _Group(NamedTuple):

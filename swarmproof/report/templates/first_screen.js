@@ -1,13 +1,15 @@
 // Shortens long texts and the table of requests until they fit on the first screen, and offers the texts in full.
 "use strict";
 {
-  const FEWEST_ROWS = 4, MOST_ROWS = 10;
+  const FEWEST_ROWS = 4, MOST_ROWS = 10, ROW_PX = 23;
   const screen = document.getElementById("first-screen"), button = document.getElementById("full-text");
   const box = screen.querySelector("#changes > .table"), rows = box?.querySelector("tbody").rows ?? [];
-  // Half of the next row shows that the table scrolls.
+  // Half of the next row shows that the table scrolls. A wrapped name takes the room of several rows.
   function showRows(number) {
-    const next = rows[number], total = box?.querySelector("tfoot")?.offsetHeight ?? 0;
-    box?.style.setProperty("--height", next ? `${next.offsetTop + 11 + total}px` : "none");
+    const table = box?.firstElementChild, rowsPx = (number + 0.5) * ROW_PX;
+    if (!table) return;
+    const heightPx = table.tHead.offsetHeight + rowsPx + (table.tFoot?.offsetHeight ?? 0);
+    box.style.setProperty("--height", isWide() ? `${heightPx}px` : table.matches(".large > *") ? "80vh" : "none");
   }
   // The servers' figures lengthen the screen, and take no room from the rest.
   const extraPx = () => [...screen.querySelectorAll("#query-charts, #queries")].reduce((sum, part) => sum + part.offsetHeight, 0);

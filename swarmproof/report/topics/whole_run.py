@@ -10,6 +10,7 @@ from swarmproof.report.changes.samples import Phases
 from swarmproof.report.changes.subjects import Kind, times_of_subject
 from swarmproof.report.changes.table import ChangeTable, Row
 from swarmproof.report.topics.table import supported_table, total_row
+from swarmproof.report.topics.worst_rows import badness, in_reading_order
 
 
 def whole_run_grid(store: LatencyStore, table: ChangeTable) -> Grid:
@@ -18,8 +19,7 @@ def whole_run_grid(store: LatencyStore, table: ChangeTable) -> Grid:
         return Grid([], [], [])
     operations = set(store.operations())
     ((stretch,),) = Phases(store, []).stretches.values()
-    total = total_row(store, (row.name for row in table.rows), label="all requests")
-    rows = [(Row(total.summary.operation, Kind.COMBINED, {}), total)] if len(operations) > 1 else []
+    rows = []
     for row in table.rows:
         if row.kind is not Kind.TASK and row.name in operations:
             figures = Figures.of(store, row.name)
@@ -32,9 +32,20 @@ def whole_run_grid(store: LatencyStore, table: ChangeTable) -> Grid:
                 row.name, outcomes, rate, times_of_subject(store, row.name, row.kind, *stretch)
             )
         rows.append((row, figures))
+    rows = in_reading_order(rows, lambda row: _badness(*row))
+    if has_total := len(operations) > 1:
+        total = total_row(store, (row.name for row in table.rows), label="all requests")
+        rows.append((Row(total.summary.operation, Kind.COMBINED, {}), total))
     columns, texts = supported_table([figures for _, figures in rows])
     lines = [_line(row, columns[1:], cells[1:]) for (row, _), cells in zip(rows, texts, strict=True)]
-    return Grid(columns[1:], [], lines, note_on_samples(table.rows))
+    last = lines.pop() if has_total else None
+    return Grid(columns[1:], [], lines, note_on_samples(table.rows), last)
+
+
+def _badness(row: Row, figures: Figures) -> tuple[float, ...]:
+    """A task takes as long as all its requests, so it follows them."""
+    errors, time_us = badness(figures)
+    return errors, row.kind is Kind.REQUEST, time_us
 
 
 def _line(row: Row, titles: list[str], texts: list[str]) -> Line:
