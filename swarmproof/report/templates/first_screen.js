@@ -3,13 +3,11 @@
 {
   const FEWEST_ROWS = 4, MOST_ROWS = 10, ROW_PX = 23;
   const screen = document.getElementById("first-screen"), button = document.getElementById("full-text");
-  const box = screen.querySelector("#changes > .table"), rows = box?.querySelector("tbody").rows ?? [];
+  const box = screen.querySelector("#changes > .table");
   // Half of the next row shows that the table scrolls. A wrapped name takes the room of several rows.
   function showRows(number) {
-    const table = box?.firstElementChild, rowsPx = (number + 0.5) * ROW_PX;
-    if (!table) return;
-    const heightPx = table.tHead.offsetHeight + rowsPx + (table.tFoot?.offsetHeight ?? 0);
-    box.style.setProperty("--height", isWide() ? `${heightPx}px` : table.matches(".large > *") ? "80vh" : "none");
+    const fixedPx = [...box?.querySelectorAll("thead, tfoot") ?? []].reduce((sum, part) => sum + part.offsetHeight, 0);
+    box?.style.setProperty("--height", `${fixedPx + (number + 0.5) * ROW_PX}px`);
   }
   // The servers' figures lengthen the screen, and take no room from the rest.
   const extraPx = () => [...screen.querySelectorAll("#query-charts, #queries")].reduce((sum, part) => sum + part.offsetHeight, 0);
