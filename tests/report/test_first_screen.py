@@ -168,7 +168,7 @@ def test_a_crowded_run_fits_and_its_text_stays_text(page, loss, tmp_path, monkey
     )
     contents.faults[0].chosen = "n" * 100
     contents.faults[0].healed_ns = start_ns + 3 * S // 2  # too short for that label
-    monkeypatch.setattr(html, "summary_of", lambda _: crowded)
+    monkeypatch.setattr(html, "summary_of", lambda *_: crowded)
     show(page, contents, tmp_path)
     assert page.locator("img, a").count() == 0
     expect(page.locator("#timeline")).to_contain_text(f"kill {MARKUP}")

@@ -9,9 +9,9 @@ from types import SimpleNamespace
 import pytest
 from playwright.sync_api import Page, expect
 
-from swarmproof.report.comparison.comparing import compare
-from swarmproof.report.comparison.several_html import comparison_page, trend_page
-from swarmproof.report.comparison.trend_of_runs import trend_of
+from swarmproof.report.comparison.outputs.pages import comparison_page, trend_page
+from swarmproof.report.comparison.result.of_pair import result_of_pair
+from swarmproof.report.comparison.result.of_trend import result_of_trend
 from swarmproof.report.contents import read_contents
 from swarmproof.report.templating import TEMPLATES
 from swarmproof.supervisor.search.capacity.chart import latency_chart
@@ -43,7 +43,7 @@ def search_page(folder: Path) -> str:
 
 def compared_page(_: Path) -> str:
     a, b = many_names(slow_s=0.002), many_names()
-    return comparison_page(compare(a, b), a, b)
+    return comparison_page(result_of_pair(a, b), a, b)
 
 
 PAGES: dict[str, Callable[[Path], str]] = {
@@ -51,7 +51,7 @@ PAGES: dict[str, Callable[[Path], str]] = {
     "fault": lambda _: made.render_html(many_names(has_fault=True)),
     "invalid": lambda folder: made.render_html(read_contents(made.invalid_run(folder))),
     "comparison": compared_page,
-    "trend": lambda _: trend_page(trend_of([many_names(slow_s=slow_s) for slow_s in (0.002, 0.002, 1.2)])),
+    "trend": lambda _: trend_page(result_of_trend([many_names(slow_s=slow_s) for slow_s in (0.002, 0.002, 1.2)])),
     "search": search_page,
 }
 

@@ -184,7 +184,7 @@ def test_a_browser_shows_many_services_and_zooms_their_charts_with_the_timeline(
     storm = calm | {"orders>db": calls(60, 8), "api>orders": calls(20, 2)}
     contents = with_hops(invalid, calm, calm, storm, stores={"db": StoreActivity({"active": 9, "idle": 1}, {"a": 8})})
     summary = replace(summary_of(contents), waiting="at db: 480 calls are unanswered", waiting_place="db")
-    monkeypatch.setattr(html, "summary_of", lambda _: summary)
+    monkeypatch.setattr(html, "summary_of", lambda *_: summary)
     (path := tmp_path / "report.html").write_text(render_html(contents), encoding="utf-8")
     with chromium(tmp_path / "profile") as browser:
         page = browser.page()
