@@ -6,7 +6,13 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from swarmproof.records.exports import write_exports
-from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError, write_atomically
+from swarmproof.records.run_directory import (
+    LOST_WRITES_CSV,
+    RUN_JSON,
+    RunDirectory,
+    RunDirectoryError,
+    write_atomically,
+)
 from swarmproof.records.storage.replacing import replacing, write_output
 from swarmproof.report import print_report
 from swarmproof.report.comparison.change import read_change
@@ -17,7 +23,7 @@ from swarmproof.report.comparison.result.of_pair import result_of_pair
 from swarmproof.report.comparison.result.of_trend import TrendResult, result_of_trend
 from swarmproof.report.contents import read_contents
 from swarmproof.report.markdown import run_markdown, write_markdown
-from swarmproof.report.outcome import write_reports
+from swarmproof.report.outcome import draft_missing_losses, draft_reports
 from swarmproof.report.text.printer import Printer
 
 #: The page of several runs, in the folder that holds them all.
@@ -39,8 +45,10 @@ def report_runs(
         (contents,) = all_contents
         try:
             with replacing(runs[0].path) as new:
-                write_reports(new.drafts, contents)
+                draft_missing_losses(contents, new)
+                draft_reports(contents, new)
         except OSError as error:
+            contents.has_loss_file = runs[0].file(LOST_WRITES_CSV).exists()
             raise RunDirectoryError(
                 f"cannot write the report into {runs[0].path}: {error.strerror}; copy the run to a writable directory"
             ) from error

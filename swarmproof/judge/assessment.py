@@ -9,6 +9,7 @@ from swarmproof.judge.kinds import DUPLICATES, LOST_WRITES, UNREAD_DATA
 from swarmproof.judge.kinds.table import kind_of, kind_of_check
 from swarmproof.judge.observations.rulings import Ruling, unexplained
 from swarmproof.judge.questions import DATA, EFFECTS, INVALID, NOT_APPLICABLE, NOTED, UNKNOWN, VALID, Question
+from swarmproof.records.histories.lost_write_list import LostWriteList
 from swarmproof.records.run.observations import Observation
 
 
@@ -42,6 +43,8 @@ class WriteCounts:
     is_lower_bound: bool = False
     #: When the wrong writes were sent, as `write_marks.marks` returns it.
     marks: Sequence[Mapping[str, Any]] = ()
+    #: The lost writes, if the history shows which they are.
+    listed: LostWriteList | None = field(default=None, compare=False, repr=False)
     #: The total for a headline such as "3 of 20 were lost". None if the check's sentence says more than that.
     headline_total: int | None = None
     #: Whether these are the entries of a ledger that follows another one. No client had them acknowledged.

@@ -32,7 +32,6 @@ from swarmproof.judge.outages.impact import Outages, find_outages
 from swarmproof.judge.outages.periods import Incident
 from swarmproof.judge.outages.subjects import Requests
 from swarmproof.judge.parts.divided_history import DividedHistory, read_in_parts
-from swarmproof.judge.parts.spool import Spool
 from swarmproof.judge.read_back import ReadBack
 from swarmproof.judge.run_events import RunEvents, gathered, run_events
 from swarmproof.judge.verdict import Examined, plural
@@ -41,6 +40,7 @@ from swarmproof.records.derived.reach import FaultReach
 from swarmproof.records.derived.spikes import with_spikes
 from swarmproof.records.histories.history import user_operations
 from swarmproof.records.histories.ledgers import LEDGER
+from swarmproof.records.histories.spool import Spool
 from swarmproof.records.integrity.damage import cross_check, needs_cross_check, note_short_histories, open_salvaged
 from swarmproof.records.integrity.file_list import record_files
 from swarmproof.records.measurements.breakers import read_breakers

@@ -45,13 +45,20 @@ from swarmproof.judge.verdict import NOT_APPLICABLE, Check, Verdict
 from swarmproof.judge.weighing import apply_rulings
 from swarmproof.records.histories.jsonl import JsonLines
 from swarmproof.records.histories.ledgers import LEDGER
+from swarmproof.records.histories.lost_write_list import Origin, write_lost_writes
 from swarmproof.records.histories.operations import HistoryError, Operation
 from swarmproof.records.integrity.damage import open_salvaged
 from swarmproof.records.measurements.latency.loader import LatencyLoader
 from swarmproof.records.run.load_kinds import INTERNAL_ERROR
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run.service_kinds import EXIT, FAILED_HARNESS
-from swarmproof.records.run_directory import COUNTEREXAMPLE_JSON, VERDICT_JSON, RunDirectory, RunDirectoryError
+from swarmproof.records.run_directory import (
+    COUNTEREXAMPLE_JSON,
+    LOST_WRITES_CSV,
+    VERDICT_JSON,
+    RunDirectory,
+    RunDirectoryError,
+)
 from swarmproof.records.storage.replacing import Replacement, replacing
 lazy from swarmproof.judge.checks.consistency import beside_keys
 
@@ -91,8 +98,8 @@ def judge(
 
     `claims` replaces the plan's claim: "linearizable", "sequential" or "no lost writes" for keys, or an isolation level
     such as "snapshot isolation" for transactions. `limits` bounds the search for an order of the operations. With
-    `write`, the result is saved as verdict.json, and any counterexample as counterexample.json. That is not done with
-    `limits`, or with a claim that no workload of the run has. A stored result that differs moves to the run's
+    `write`, the result is saved as verdict.json, with any counterexample.json and lost-writes.csv. That is not done
+    with `limits`, or with a claim that no workload of the run has. A stored result that differs moves to the run's
     `earlier/`, and a warning in the log says so. The result for another claim lists the run's claim as not checked.
 
     Missing or damaged records rule out "valid"; the check `records` names them. Raises RunDirectoryError if there is no
@@ -152,10 +159,17 @@ def write_verdict(run: RunDirectory, verdict: Verdict) -> None:
         run.write_json(COUNTEREXAMPLE_JSON, example)
 
 
+def draft_lost_writes(verdict: Verdict, new: Replacement) -> None:
+    """Write lost-writes.csv, if the checks can name a lost write. Errors: OSError, HistoryError."""
+    if lists := verdict.lost_write_lists:
+        write_lost_writes(new.drafts.file(LOST_WRITES_CSV), lists)
+
+
 def draft_verdict(run: RunDirectory, verdict: Verdict, new: Replacement) -> None:
     """Let `verdict` replace the stored one. If only `judged_in_s` differs, it takes that. Errors: OSError."""
     write_verdict(new.drafts, verdict)
-    new.outdated.add(COUNTEREXAMPLE_JSON)
+    draft_lost_writes(verdict, new)
+    new.outdated |= {COUNTEREXAMPLE_JSON, LOST_WRITES_CSV}
     with suppress(OSError, RunDirectoryError, LookupError, TypeError, ValueError):  # there is none, or it is damaged
         stored = run.read_json(VERDICT_JSON)
         if stored == new.drafts.read_json(VERDICT_JSON) | {"judged_in_s": stored["judged_in_s"]}:
@@ -238,6 +252,8 @@ def _assess_workload(case: Case, name: str, of_keys: list[Assessment]) -> list[A
         found = [_with_rulings(check, case) for check in beside_keys.assess(case, name)]
         found = [gaps.with_history_damage(check, case.damage) for check in found]
     found = [gaps.with_tolerated_workers(check, case) for check in found]
+    for listed in filter(None, (check.writes.listed for check in found)):
+        listed.origin = Origin(listed.origin.name or name, case.start_ns, case.info.zero_time)
     return [with_loss_times(case.read_back.apply_to(check, name), case) for check in found]
 
 

@@ -28,6 +28,7 @@ from swarmproof.judge.wording import grouped as grouped  # noqa: PLC0414
 from swarmproof.judge.wording import lasting as lasting  # noqa: PLC0414
 from swarmproof.judge.wording import plural as plural  # noqa: PLC0414
 from swarmproof.judge.wording import share as share  # noqa: PLC0414
+from swarmproof.records.histories.lost_write_list import LostWriteList
 from swarmproof.records.storage.json_record import JsonRecord
 
 SEVERITY = {NOT_APPLICABLE: 0, MISSED: 0, NOT_CLAIMED: 0, VALID: 1, UNKNOWN: 2, INVALID: 3}
@@ -181,6 +182,11 @@ class Verdict:
             "what": units.pop() if len(units) == 1 else "acknowledged writes",
             "at_least": len(decided) < len(looking) or any(writes.is_lower_bound for writes in decided),
         }
+
+    @property
+    def lost_write_lists(self) -> list[LostWriteList]:
+        """The lost writes of each check that has proved some, and can name them."""
+        return [listed for check in self.assessments if check.verdict == INVALID and (listed := check.writes.listed)]
 
     def check(self, name: str) -> Check:
         """The check of that name; the worst, if several have it. Errors: KeyError."""

@@ -112,7 +112,7 @@ def _unproven(check: Assessment) -> Assessment:
     if check.kind == THRESHOLDS:
         evidence = with_undecided_limits(evidence)
     rulings = (replace(ruling, effect=UNKNOWN) if ruling.effect == INVALID else ruling for ruling in check.rulings)
-    writes = replace(check.writes, lost=None, duplicated=0, marks=(), lacks_stored_entries=False)
+    writes = replace(check.writes, lost=None, duplicated=0, marks=(), listed=None, lacks_stored_entries=False)
     return replace(_without_example(check), evidence=evidence, writes=writes, brief="", rulings=tuple(rulings))
 
 

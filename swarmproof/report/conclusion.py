@@ -14,7 +14,7 @@ from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.core.machine_errors import cannot_write, remedy_in
 from swarmproof.judge import Verdict
 from swarmproof.judge.checks.performance import thresholds
-from swarmproof.judge.judging import judge_run, judge_under_locust, write_verdict
+from swarmproof.judge.judging import draft_lost_writes, judge_run, judge_under_locust, write_verdict
 from swarmproof.judge.outages.costs import write_outages
 from swarmproof.records.histories.operations import HistoryError
 from swarmproof.records.integrity.damage import open_salvaged
@@ -26,6 +26,7 @@ from swarmproof.records.run.run_info import RunInfo, Spread, update_load_info, u
 from swarmproof.records.run_directory import (
     COUNTEREXAMPLE_JSON,
     JUNIT_XML,
+    LOST_WRITES_CSV,
     OUTAGES_CSV,
     REPORT_HTML,
     RUN_JSON,
@@ -34,7 +35,7 @@ from swarmproof.records.run_directory import (
     RunDirectoryError,
     write_atomically,
 )
-from swarmproof.records.storage.replacing import EARLIER, set_aside
+from swarmproof.records.storage.replacing import EARLIER, replacing, set_aside
 from swarmproof.records.storage.salvage import SalvagedRun
 from swarmproof.report.contents import Contents, read_contents
 from swarmproof.report.junit import render_junit, write_junit
@@ -78,7 +79,7 @@ def conclude(
     problems, loader = list(problems), loader or LatencyLoader()
     with _noting_errors(problems, f"{EARLIER}/ into {run.path}"):
         # Left by a `check` during the load, or by an earlier run in the same `--run-dir`.
-        if kept := set_aside(run.path, (VERDICT_JSON, COUNTEREXAMPLE_JSON, JUNIT_XML, REPORT_HTML)):
+        if kept := set_aside(run.path, (VERDICT_JSON, COUNTEREXAMPLE_JSON, LOST_WRITES_CSV, JUNIT_XML, REPORT_HTML)):
             printer.warn(kept.text)
     with progress_bar([run.path], printer):
         with _noting_errors(problems, f"{OUTAGES_CSV} into {run.path}"):
@@ -110,6 +111,9 @@ def judge_and_publish(
         verdict = _judge(run, loader, problems)
     except (HistoryError, RunDirectoryError) as error:
         problems.append(f"cannot check this run: {error}")
+    else:
+        with _noting_errors(problems, f"{LOST_WRITES_CSV} into {run.path}"):
+            _store_lost_writes(run, verdict)
     unstored = _store(run, verdict, problems)
     problems += unstored
     contents = read_contents(run, verdict if unstored else None, loader=loader)
@@ -148,6 +152,12 @@ def _store(run: RunDirectory, verdict: Verdict | None, problems: Sequence[str]) 
         with _noting_errors(failed, f"{VERDICT_JSON} into {run.path}"):
             write_verdict(run, verdict)
     return failed
+
+
+def _store_lost_writes(run: RunDirectory, verdict: Verdict) -> None:
+    if verdict.lost_write_lists:
+        with replacing(run.path) as new:
+            draft_lost_writes(verdict, new)
 
 
 def _write_reports(contents: Contents) -> list[str]:

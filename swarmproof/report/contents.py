@@ -43,6 +43,7 @@ from swarmproof.records.run.service_kinds import EXIT
 from swarmproof.records.run_directory import (
     CONTROL_SOCKET,
     COUNTEREXAMPLE_JSON,
+    LOST_WRITES_CSV,
     OUTAGES_CSV,
     PROGRESS_JSONL,
     RUN_JSON,
@@ -109,6 +110,8 @@ class Contents:
     failure_examples: list[Example] = field(default_factory=list, init=False)
     #: None for a run that has recorded none.
     hops: HopRecord | None = field(default=None, init=False)
+    #: Whether the run has lost-writes.csv, or gets it together with these reports.
+    has_loss_file: bool = field(default=False, init=False)
     _result: tuple[str, Result] | None = field(default=None, init=False)
     _changes: ChangeTable | None = field(default=None, init=False)
     _breakdown: Breakdown | None = field(default=None, init=False)
@@ -124,6 +127,11 @@ class Contents:
     def stored(self) -> StoredVerdict:
         """verdict.json with typed fields; `verdict` is the same as a dictionary."""
         return StoredVerdict.from_json(self.verdict)
+
+    @property
+    def loss_file(self) -> str:
+        """The name of the file with the lost writes; "" if there is none, or this verdict has no loss."""
+        return LOST_WRITES_CSV if self.has_loss_file and self.stored.has_lost_writes else ""
 
     @property
     def example(self) -> Counterexample:
@@ -293,6 +301,7 @@ def read_contents(
     contents = Contents(run, damage=run.damage)
     contents.failure_examples = read_examples(run)
     contents.hops = read_hops(run)
+    contents.has_loss_file = os.path.isfile(run.file(LOST_WRITES_CSV))
     contents.facts = _read_object(contents, RUN_JSON, "the run's configuration is unknown (no run.json)")
     if verdict is None:
         missing = f"the run has not been judged yet; run `swarmproof check {system.quote(str(run.path))}`"

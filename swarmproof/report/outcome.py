@@ -12,18 +12,20 @@ from swarmproof.judge import Verdict
 from swarmproof.judge.claims import why_uncheckable
 from swarmproof.judge.exports import write_export
 from swarmproof.judge.files import judge_file
-from swarmproof.judge.judging import draft_verdict, judge_run, replaced_claims
+from swarmproof.judge.judging import draft_lost_writes, draft_verdict, judge_run, replaced_claims
 from swarmproof.judge.rechecking.amended import recheck
+from swarmproof.records.histories.operations import HistoryError
 from swarmproof.records.measurements.latency.loader import LatencyLoader
 from swarmproof.records.run_directory import (
     JUNIT_XML,
+    LOST_WRITES_CSV,
     REPORT_HTML,
     VERDICT_JSON,
     RunDirectory,
     RunDirectoryError,
 )
 from swarmproof.records.storage.formats import check_run_formats
-from swarmproof.records.storage.replacing import Kept, replacing, write_output
+from swarmproof.records.storage.replacing import Kept, Replacement, replacing, write_output
 from swarmproof.report.contents import BROKEN, Contents, read_contents
 from swarmproof.report.json_values import mapping
 from swarmproof.report.result import result_of
@@ -46,11 +48,22 @@ lazy from swarmproof.report import write_html, write_junit
 EXPORT_NAME = "history.jsonl"
 
 
-def write_reports(run: RunDirectory, contents: Contents | None = None) -> None:
-    """Write report.html and junit.xml, by default from the files in the run directory. Errors: OSError."""
-    contents = contents or read_contents(run)
-    write_junit(run, contents)
-    write_html(run, contents)
+def draft_reports(contents: Contents, new: Replacement) -> None:
+    """Write report.html and junit.xml. Errors: OSError."""
+    contents.has_loss_file |= new.drafts.file(LOST_WRITES_CSV).exists()
+    write_junit(new.drafts, contents)
+    write_html(new.drafts, contents)
+
+
+def draft_missing_losses(contents: Contents, new: Replacement) -> None:
+    """Write lost-writes.csv if a run with losses lacks it, as those up to 0.7.0 do. Errors: OSError."""
+    if contents.stored.has_lost_writes and not contents.has_loss_file:
+        try:
+            draft_lost_writes(judge_run(RunDirectory(contents.run.path), LatencyLoader()), new)
+        except (HistoryError, RunDirectoryError) as error:
+            new.drafts.file(LOST_WRITES_CSV).unlink(missing_ok=True)
+            contents.notes.append(note := f"the lost writes cannot be listed: {error}")
+            contents.warnings.append(note)
 
 
 def _replace_verdict(run: RunDirectory, verdict: Verdict, loader: LatencyLoader, *, with_reports: bool) -> Kept | None:
@@ -59,7 +72,7 @@ def _replace_verdict(run: RunDirectory, verdict: Verdict, loader: LatencyLoader,
         draft_verdict(run, verdict, new)
         has_changed = new.drafts.file(VERDICT_JSON).exists() and _stored_outcome(new.drafts) != _stored_outcome(run)
         if with_reports and has_changed and any(run.file(name).exists() for name in (JUNIT_XML, REPORT_HTML)):
-            write_reports(new.drafts, read_contents(run, verdict, loader=loader))
+            draft_reports(read_contents(run, verdict, loader=loader), new)
     return new.kept
 
 

@@ -8,7 +8,7 @@ from typing import Any
 
 from swarmproof.judge.data.backlogs import FollowerDelay
 from swarmproof.judge.outages.recovery import RecoveryTime
-from swarmproof.judge.verdict import MISSED, UNKNOWN, VALID, Amendments, distinct_names
+from swarmproof.judge.verdict import INVALID, MISSED, UNKNOWN, VALID, Amendments, distinct_names
 from swarmproof.records.storage.json_record import EMPTY, JsonRecord
 
 
@@ -320,6 +320,10 @@ class StoredVerdict(JsonRecord):
     def check(self, name: str) -> StoredCheck:
         """Return the first check of that name, or an empty one."""
         return next((check for check in self.checks if check.name == name), StoredCheck())
+
+    @property
+    def has_lost_writes(self) -> bool:
+        return any(check.verdict == INVALID and check.facts.lost_writes for check in self.checks)
 
     @property
     def ledgers(self) -> dict[str, LedgerEvidence]:

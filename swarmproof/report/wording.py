@@ -89,10 +89,11 @@ def what_came_of_it(fault: FaultRecord, time: RecoveryTime | None = None) -> lis
 
 
 def _when_ready(fault: FaultRecord) -> str:
+    """Like the other times of a fault, and like the line `recovery`, this counts from when it was requested."""
     if fault.healed_ns is None or fault.effect_ns is None or fault.error or fault.traits.acts_in_turn:
         return ""
-    ready_s = (fault.healed_ns - fault.effect_ns) / 1e9
-    return f", ready after {ready_s:.2f} s" if ready_s > (fault.times.away_s or 0) else ""
+    ready_s = (fault.healed_ns - fault.requested_ns) / 1e9
+    return f", ready after {seconds_text(ready_s)}" if ready_s > (fault.times.away_s or 0) else ""
 
 
 def recovery_of_fault(fault: FaultRecord, time: RecoveryTime | None) -> FaultRecovery:

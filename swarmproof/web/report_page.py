@@ -3,10 +3,10 @@
 from http import HTTPStatus
 from typing import Final
 
-from flask import Response
+from flask import Response, send_file
 from markupsafe import Markup
 
-from swarmproof.records.run_directory import REPORT_HTML
+from swarmproof.records.run_directory import LOST_WRITES_CSV, REPORT_HTML
 from swarmproof.web.live_run import LiveRun
 from swarmproof.web.live_verdict import standing
 from swarmproof.web.tabs import VERDICT
@@ -51,6 +51,13 @@ def report_response(live: LiveRun) -> Response:
     reason = _why_missing(live)
     text = _NOT_YET.format(reason=reason[:1].upper() + reason[1:])
     return Response(text, HTTPStatus.ACCEPTED, {"Refresh": str(_RELOAD_AFTER_S)}, mimetype="text/html")
+
+
+def lost_writes_response(live: LiveRun) -> Response:
+    """Return the file that the report links to."""
+    if live.run and (path := live.run.file(LOST_WRITES_CSV)).exists():
+        return send_file(path.resolve(), "text/csv", as_attachment=True)
+    return Response("This test has no list of lost writes.", HTTPStatus.NOT_FOUND, mimetype="text/plain")
 
 
 def _why_missing(live: LiveRun) -> str:

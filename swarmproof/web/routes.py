@@ -31,6 +31,7 @@ from swarmproof.records.derived.reach import FaultReach
 from swarmproof.records.examples.logs import read_example_logs
 from swarmproof.records.plain_text import write_csv
 from swarmproof.records.run.run_info import RunInfo
+from swarmproof.records.run_directory import LOST_WRITES_CSV
 from swarmproof.report.pages.locust_sections import locust_sections, tables_html
 from swarmproof.report.templating import TEMPLATES, render
 from swarmproof.report.topics.examples import examples_view, within_reach
@@ -45,7 +46,7 @@ from swarmproof.web.live_run import LiveRun
 from swarmproof.web.live_verdict import NO_RUN, standing
 from swarmproof.web.monitoring.page_work import in_slices
 from swarmproof.web.panels import PANELS, chart_faults, verdict_panel
-from swarmproof.web.report_page import report_link, report_response
+from swarmproof.web.report_page import lost_writes_response, report_link, report_response
 from swarmproof.web.start_form import SwarmGate
 from swarmproof.web.tabs import COLUMNS, PERCENTILES, TABLES, TABS, extended_stats, percentile_rows
 from swarmproof.web.view import view
@@ -262,6 +263,10 @@ def _blueprint(environment: Environment, live: LiveRun, base: str) -> Blueprint:
     @route("/swarmproof/report")
     def report() -> Response:
         return _fresh(report_response(live))
+
+    @route(f"/swarmproof/{LOST_WRITES_CSV}")
+    def lost_writes() -> Response:
+        return _fresh(lost_writes_response(live))
 
     @route("/swarmproof/percentiles.csv")
     def percentiles() -> Response:

@@ -25,7 +25,8 @@ def run(tmp_path):
     """An INVALID run with all its files."""
     run = run_with_stale_read(tmp_path, "linearizable")
     assert judge(run).exit_code == 1
-    outcome.write_reports(run)
+    outcome.write_junit(run)
+    outcome.write_html(run)
     outcome.export(run.path, None)
     return run
 

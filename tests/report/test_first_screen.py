@@ -25,6 +25,7 @@ from swarmproof.report.topics.queries import queries_view
 from swarmproof.report.topics.remarks import Remark
 from tests.judge.synthetic import MS, S, fault, simulate, write_run
 from tests.report.made import render_html
+from tests.stored.releases import WITH_FIGURES
 from tests.support.browser import Chromium, chromium, keep, nameless
 
 WIDTH, HEIGHT = 1366, 768
@@ -70,14 +71,15 @@ def boxes(page: Page, selector: str) -> list[dict[str, float]]:
 
 
 def show(page: Page, contents: Contents, folder: Path) -> None:
-    """Open the report, whose verdict, five answers, next step, timeline and changes must be on the first screen."""
+    """Open the report, whose verdict, five answers, next step, timeline and percentiles must be on the first screen."""
     path = folder / "report.html"
     path.write_text(render_html(contents), encoding="utf-8")
     page.goto(path.as_uri(), timeout=200_000)
     keep(page, f"report-{folder.name}", whole=False)
     parts = boxes(page, "h1, .lead, .answer, #next, #overview")
     assert len(parts) == 9
-    for box in parts + boxes(page, "#timeline .xtick, #changes"):
+    ticks = [box for box in boxes(page, "#timeline .xtick") if box["height"]]  # Plotly hides those at the edge
+    for box in parts + ticks + boxes(page, "#first-screen .figures"):
         assert 0 <= box["top"] < box["bottom"] <= HEIGHT
     assert page.evaluate("document.documentElement.scrollWidth") <= WIDTH
 
@@ -170,7 +172,7 @@ def test_a_crowded_run_fits_and_its_text_stays_text(page, loss, tmp_path, monkey
     contents.faults[0].healed_ns = start_ns + 3 * S // 2  # too short for that label
     monkeypatch.setattr(html, "summary_of", lambda *_: crowded)
     show(page, contents, tmp_path)
-    assert page.locator("img, a").count() == 0
+    assert page.locator("img, a:not(.losses)").count() == 0
     expect(page.locator("#timeline")).to_contain_text(f"kill {MARKUP}")
     expect(page.locator('#timeline .annotation-text:text-is("kill")').first).to_be_visible()
     page.select_option("#operation", index=1)
@@ -186,6 +188,16 @@ def test_a_partial_run_fits(page, loss, tmp_path, missing):
     contents, empty = read_contents(loss[0]), Contents(loss[0])
     show(page, replace(contents, **{name: getattr(empty, name) for name in missing.split()}), tmp_path)
     assert page.locator("#timeline .xy3 .scatterlayer .point").count() == (3 if missing == "latency" else 0)
+
+
+@pytest.mark.further
+def test_the_main_job_has_its_protocols_and_its_election_on_the_first_screen(page, tmp_path):
+    next(release for release in WITH_FIGURES if release.version == "0.7.0").unpack(tmp_path)
+    show(page, read_contents(RunDirectory(tmp_path / "main")), tmp_path)
+    names = page.locator("#percentiles td:first-child").all_inner_texts()
+    assert sorted(names) == ["all requests", "election at 5.3 s", "envelope", "f00d", "kv", "rpc", "websocket"]
+    assert {"p50", "p95", "p99"} <= set(page.locator("#percentiles th").all_inner_texts())
+    assert page.locator("#percentiles .table").evaluate("box => box.scrollHeight <= box.clientHeight + 1")
 
 
 def with_queries(run: RunDirectory, folder: Path, **values: tuple[list[float], float]) -> Contents:

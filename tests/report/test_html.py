@@ -57,7 +57,7 @@ def test_the_page_is_written_whole_and_not_too_large(valid: RunDirectory) -> Non
     assert path.stat().st_size < MAX_PAGE_BYTES
     page = _Page(path.read_text())
     assert page.fetched == []
-    assert page.text.index("VALID") < page.text.index("Timeline") < page.text.index("The whole run")
+    assert page.text.index("VALID") < page.text.index("Percentiles") < page.text.index("What got worse?")
     assert "n1 killed at 4.0 s" in page.text
     assert "swarmproof run synthetic --seed 7" in page.text
 

@@ -10,10 +10,11 @@ from swarmproof.judge import INVALID, UNKNOWN, VALID, Verdict, judge
 from swarmproof.judge.judging import write_verdict
 from swarmproof.judge.order.linearizability import Limits
 from swarmproof.judge.verdict import Check
+from swarmproof.report import write_html, write_junit
 from swarmproof.report.comparison.comparing import compare
 from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
-from swarmproof.report.outcome import check_path, write_reports
+from swarmproof.report.outcome import check_path
 from swarmproof.report.text.printer import Printer
 from swarmproof.supervisor.api.from_records import result
 from tests.judge.synthetic import write_run
@@ -23,7 +24,8 @@ from tests.report.cases.stale_read import run_with_stale_read
 def test_another_claim_replaces_the_verdict_but_no_report(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     run = run_with_stale_read(tmp_path, "linearizable")
     assert judge(run).verdict == INVALID
-    write_reports(run)
+    write_junit(run)
+    write_html(run)
     reports = {name: run.file(name).read_bytes() for name in ("junit.xml", "report.html")}
     assert check_path(run.path, Printer(), as_json=True, claims="no lost writes") == 0
     printed, stored = capsys.readouterr(), run.read_json("verdict.json")

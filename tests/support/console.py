@@ -6,12 +6,12 @@ LABELS = ["verdict", "clients", "lost", "recovery", "limits", "test", "next", "r
 
 
 def answers_in(output: str) -> dict[str, str]:
-    """Return the lines from the verdict on by their labels, without those on causes. Each step is a line of `next`."""
+    """Return the lines from the verdict on by label, without causes and `repair`. Each step is a line of `next`."""
     end = output[output.rfind("\nverdict ") + 1 :]
     answers: dict[str, str] = {}
     for label, text in (line.split(maxsplit=1) for line in re.sub(r"\n +", " ", end).splitlines()):
         answers[label] = f"{answers[label]}\n{text}" if label in answers else text
-    for label in ("overload", "waiting", "slowest", "split"):
+    for label in ("overload", "waiting", "slowest", "split", "repair"):
         answers.pop(label, None)
     assert list(answers) == LABELS, output
     return answers

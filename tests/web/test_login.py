@@ -58,7 +58,7 @@ def test_login_base_path_and_a_run_without_a_supervisor(tmp_path: Path) -> None:
     ):
         for path in (
             *("", "/live", "/form", "/report", "/percentiles.csv", "/standing", "/logs/1", "/asset/page.js"),
-            *("/tabs/swarmproof-faults", "/planned-faults", "/chart-faults"),
+            *("/tabs/swarmproof-faults", "/planned-faults", "/chart-faults", "/lost-writes.csv"),
         ):
             assert status_of(f"{address}/swarmproof{path}") == 302, path
         assert status_of(f"{address}/swarmproof/act", b"{}", **{"X-Swarmproof": "1"}) == 302

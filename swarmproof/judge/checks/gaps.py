@@ -29,6 +29,7 @@ from swarmproof.judge.questions import MISSED, NOT_APPLICABLE
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
 from swarmproof.judge.weighing import doubt_pass, doubt_result, doubt_violation, with_reservation, with_undecided_limits
 from swarmproof.records.clocks import CLOCKS_JSON
+from swarmproof.records.histories.lost_write_list import LostWriteList
 from swarmproof.records.integrity.file_list import RECORDS_JSON
 from swarmproof.records.run.faults import InjectedStatus
 from swarmproof.records.run.observations import DAMAGED_RECORDS
@@ -198,7 +199,10 @@ def _without_keys(check: Assessment, names: Collection[str]) -> Assessment | Non
     """The checks of single keys name those that they accuse, and need not be repeated."""
     example = None if (check.counterexample or {}).get("key") in names else check.counterexample
     proven = tuple(key for key in check.invalid_keys if key not in names)
-    return replace(check, invalid_keys=proven, counterexample=example) if proven else None
+    writes = replace(
+        check.writes, listed=LostWriteList(lost for lost in check.writes.listed or () if lost.id not in names)
+    )
+    return replace(check, invalid_keys=proven, counterexample=example, writes=writes) if proven else None
 
 
 def with_replaced_replies(check: Assessment, case: Case) -> Assessment:

@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 from itertools import accumulate
+from operator import itemgetter
 from typing import Any, Final
 
 from swarmproof.core.message import Message
@@ -13,6 +14,7 @@ from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.kinds import DUPLICATES, LOST_WRITES
 from swarmproof.judge.public_check import as_check
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check, Examined, grouped, plural
+from swarmproof.records.histories.lost_write_list import LostWrite, LostWriteList
 from swarmproof.records.histories.operations import OK
 
 NAME: Final = "durability"
@@ -73,7 +75,7 @@ class Losses:
     #: Additions to the Check's `not_checked`.
     not_checked: tuple[str, ...] = ()
     #: The lost writes, if the history shows which they are: (key or value, sent, acknowledged), in nanoseconds.
-    missing: list[tuple[Any, int, int]] = field(default_factory=list)
+    missing: list[tuple[Any, int, int] | LostWrite] = field(default_factory=list)
     #: What `may_hide` has put into `undecided`, with its advice.
     _hidden: Message | None = field(default=None, init=False, repr=False, compare=False)
 
@@ -92,7 +94,7 @@ class Losses:
     def as_check(self, start_ns: int | None = None) -> Check:
         """Return the check "durability": invalid for a loss or duplicate, unknown if undecided or without writes.
 
-        With `Asked.start_ns`, the report's timeline shows the `missing` writes.
+        With `Asked.start_ns`, the report's timeline shows the `missing` writes. A run lists them in lost-writes.csv.
         """
         return as_check(self.assess(start_ns))
 
@@ -103,8 +105,12 @@ class Losses:
         if finding.effect != UNKNOWN:
             writes = replace(writes, lost=self.lost, duplicated=self.duplicated, is_lower_bound=self._bound)
             evidence |= {"lost_writes": self.lost, "duplicated_writes": self.duplicated, "lost_at_least": self._bound}
+        if self.lost and self.missing:
+            in_order = sorted(self.missing, key=itemgetter(2))
+            writes = replace(writes, listed=LostWriteList(LostWrite(*write) for write in in_order))
         if self.lost and self.missing and start_ns is not None:
-            writes = replace(writes, marks=marks("lost", map(TimedWrite._make, self.missing), start_ns))
+            timed = (TimedWrite(write[0], write[1], write[2]) for write in self.missing)
+            writes = replace(writes, marks=marks("lost", timed, start_ns))
             evidence["marks"] = writes.marks
         left_out = (self.undecided,) if self.undecided and finding.effect == INVALID else ()
         examined = Examined(self.acknowledged, f"acknowledged {self.unit}s")
@@ -152,6 +158,11 @@ def last_acknowledged(writes: Iterable[Event]) -> dict[Any, int]:
 def end_ns(event: Event) -> int:
     """When an answered operation returned."""
     return event.call_ns if event.return_ns is None else event.return_ns
+
+
+def lost_event(event: Event) -> LostWrite:
+    """Describe an acknowledged write of one value, which also names it."""
+    return LostWrite(event.value, event.call_ns, end_ns(event), event.key, event.value, event.client, event.what)
 
 
 def fewest(amounts: Iterable[float], total: float) -> int:

@@ -16,9 +16,9 @@ import numpy as np
 from swarmproof.judge.history import History, Ints, Speakers, read_history
 from swarmproof.judge.parts.outline import Outline
 from swarmproof.judge.parts.part import Part, join, split
-from swarmproof.judge.parts.spool import Spool
 from swarmproof.judge.transactions.columns import without_gc
 from swarmproof.records.histories.operations import Operation
+from swarmproof.records.histories.spool import Spool
 from swarmproof.records.workloads import OPERATION_BYTES
 
 #: The memory for one batch or part, which a single key may exceed. Larger parts are no faster.

@@ -5,6 +5,7 @@ secrets that one process knows. A value is recorded as the name and token of eac
 one string, a million of them fit in memory.
 """
 
+import ast
 import hashlib
 import json
 from collections.abc import Collection, Iterable, Mapping, Set
@@ -93,6 +94,19 @@ def label_of(token: str) -> str:
     """Such as `'paid'` or `1000 bytes (digest 3fa2c1)`."""
     label = redact(token[DIGEST_CHARS:])
     return f"{label} (digest {token[:6]})" if label.endswith(" bytes") and label != "0 bytes" else label
+
+
+def readable(tokens: Iterable[tuple[str, str]]) -> str | dict[str, str] | None:
+    """Return as much of a value as the labels of its fields show; None if it has no fields."""
+    texts = {field: _unquoted(label_of(token)) for field, token in tokens}
+    return texts.get(WHOLE, texts or None)
+
+
+def _unquoted(label: str) -> str:
+    try:
+        return str(ast.literal_eval(label)) if label.startswith(("'", '"')) else label
+    except SyntaxError, ValueError, RecursionError:  # a redaction has taken a quote, or the record is damaged
+        return label
 
 
 def _plain(value: Any) -> Any:

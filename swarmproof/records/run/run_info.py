@@ -11,7 +11,7 @@ A value of the wrong type reads as the field's default and is listed in `damaged
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from typing import Annotated, Any
+from typing import Annotated, Any, Final
 
 from swarmproof.records.run.invocation import Invocation, Way
 from swarmproof.records.run.load_info import LOST_WORKERS_TOLERANCE, LoadInfo
@@ -20,6 +20,9 @@ from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirector
 from swarmproof.records.storage.formats import RUN_FORMAT
 from swarmproof.records.storage.json_record import ANY_SIZE, EMPTY, NULL, JsonRecord
 from swarmproof.records.storage.locking import locked
+
+#: The year 9000. A browser fails on a much later time, which only a damaged record has.
+_LATEST_TIME: Final = 2.2e11
 
 
 class Machine(JsonRecord):
@@ -436,6 +439,13 @@ class RunInfo(JsonRecord):
         """The moment that texts and charts count seconds from: the start of the load, else that of the run."""
         start_ns = self.load.start_ns
         return self.start_ns if start_ns is None else start_ns
+
+    @property
+    def zero_time(self) -> float | None:
+        """The Unix time of `zero_ns`; None unless the run recorded both clocks at that moment."""
+        started = self if self.load.start_ns is None else self.load
+        is_known = started.start_ns is not None and 0 <= (started.start_time or -1) < _LATEST_TIME
+        return started.start_time if is_known else None
 
     @property
     def is_before_stated_claims(self) -> bool:

@@ -44,8 +44,16 @@ def _clauses(table: ChangeTable, fault: str, has_end: bool) -> Iterator[str]:
         yield f"{first.name} {_described(first, change, fault, has_end)}"
         if (slowed := most_slowed(table)) and slowed[1] is not change:
             yield slowdown_text(*slowed, subject="it also" if slowed[0] is first else "")
+        yield from _longer_wait(rows, [(first, change), *filter(None, [slowed])], fault)
     else:
         yield from _without_change(rows, fault)
+
+
+def _longer_wait(rows: list[Row], stated: list[tuple[Row, Change]], fault: str) -> Iterator[str]:
+    """A stated wait would be taken for the longest, although a name without a clear change may have a longer one."""
+    waits_us = [row.phases[change.phase].max_us or 0 for row, change in stated if change.measure is Measure.WAITS]
+    if waits_us and (row := _slowest(rows)) and _longest_us(row) > max(waits_us):
+        yield _longest_text(row, fault)
 
 
 def _described(row: Row, change: Change, fault: str, has_end: bool) -> str:
@@ -96,12 +104,19 @@ def _without_change(rows: list[Row], fault: str) -> Iterator[str]:
     """Few requests prove no change, but must not hide a long wait either. So this states the longest."""
     if rows and not any(row.phases[DURING].ok_per_s for row in rows):
         yield f"no request succeeded during {fault}"
-    timed = [row for row in rows if row.kind in (Kind.REQUEST, Kind.PUSH) and _longest_us(row)]
-    if timed:
-        row = max(timed, key=_longest_us)
-        before_us = row.phases[BEFORE].max_us if BEFORE in row.phases else None
-        usual = f" ({time_text(before_us)} before)" if before_us else ""
-        yield f"{row.name} took up to {time_text(_longest_us(row))} during or after {fault}{usual}"
+    if row := _slowest(rows):
+        yield _longest_text(row, fault)
+
+
+def _slowest(rows: list[Row]) -> Row | None:
+    timed = (row for row in rows if row.kind in (Kind.REQUEST, Kind.PUSH) and _longest_us(row))
+    return max(timed, key=_longest_us, default=None)
+
+
+def _longest_text(row: Row, fault: str) -> str:
+    before_us = row.phases[BEFORE].max_us if BEFORE in row.phases else None
+    usual = f" ({time_text(before_us)} before)" if before_us else ""
+    return f"{row.name} took up to {time_text(_longest_us(row))} during or after {fault}{usual}"
 
 
 def _longest_us(row: Row) -> float:

@@ -44,6 +44,7 @@ class Figures:
     unknown: int
     p50_us: float | None
     p90_us: float | None
+    p95_us: float | None
     p99_us: float | None
     max_us: float | None
 
@@ -93,9 +94,9 @@ class _Sum:
 
     def figures(self) -> Figures:
         times, count = self.times, self.times.total
-        p50, p90, p99 = (times.percentile_us(share) if supports(count, share) else None for share in (50, 90, 99))
+        p50, p90, p95, p99 = (times.percentile_us(at) if supports(count, at) else None for at in (50, 90, 95, 99))
         longest_us = float(times.max_us) if count else None
-        return Figures(count, self.outcomes[FAILED], self.outcomes[UNKNOWN], p50, p90, p99, longest_us)
+        return Figures(count, self.outcomes[FAILED], self.outcomes[UNKNOWN], p50, p90, p95, p99, longest_us)
 
 
 class _Sums:

@@ -1,4 +1,4 @@
-"""report.html: one page, whose first screen has the verdict, the answers, the timeline and what got worse.
+"""report.html: one page, whose first screen has the verdict, the answers, the timeline and the percentiles.
 
 plotly.js (4.8 MB) is embedded from the installed package, so the interactive charts need no network.
 """
@@ -28,7 +28,8 @@ from swarmproof.report.pages.health_section import breaker_section, generator_se
 from swarmproof.report.pages.hop_map import hop_section
 from swarmproof.report.pages.key_history import key_history
 from swarmproof.report.pages.outage_section import faults_section
-from swarmproof.report.pages.run_timeline import clock_at_zero, run_timeline
+from swarmproof.report.pages.percentiles import first_percentiles
+from swarmproof.report.pages.run_timeline import run_timeline
 from swarmproof.report.pages.series import (
     percentile_curves,
     rate_series,
@@ -40,9 +41,10 @@ from swarmproof.report.pages.violation_section import violation_sections
 from swarmproof.report.stored_verdict import Coverage, StoredObservation
 from swarmproof.report.summary import QUESTIONS, summary_of
 from swarmproof.report.templating import render
+from swarmproof.report.text.lines import threshold_texts
 from swarmproof.report.topics.breakdown import NO_CLASSES, class_table, stage_table
 from swarmproof.report.topics.commands import repeat_command, repeat_notes
-from swarmproof.report.topics.elections import BRIEF_ELECTIONS, election_table, worst
+from swarmproof.report.topics.elections import election_table
 from swarmproof.report.topics.ends import END_COLUMNS, end_rows
 from swarmproof.report.topics.examples import examples_view, within_reach
 from swarmproof.report.topics.generator import lateness_text
@@ -51,15 +53,16 @@ from swarmproof.report.topics.metrics import metric_series, metric_table
 from swarmproof.report.topics.queries import queries_view
 from swarmproof.report.topics.races import RACE_COLUMNS, race_of, races_of
 from swarmproof.report.topics.services import service_series, services_section
-from swarmproof.report.topics.table import folding_text, names_with_total, percentile_table, sent_late
+from swarmproof.report.topics.table import folding_text, names_with_total, percentile_table, sent_late, table_notes
 from swarmproof.report.topics.whole_run import whole_run_grid
 from swarmproof.report.wording import operation_line, operation_times
 
 _COLOURS = {"valid": "valid", "invalid": "invalid", "unknown": "unknown", "missed": "unknown"}
-#: The titles of the remarks on the first screen. The other kinds are caveats, or have a section below.
+#: The titles of the remarks on the first screen. The others are folded among the checks.
 _REMARKS = {
     "originals": "Original files",
     "problem": "Another problem",
+    "cause": "Cause",
     "exit": "Exit code",
     "leftover": "Left behind",
     "reply": "Reply",
@@ -107,8 +110,9 @@ def _without_plotly(contents: Contents) -> str:
     data["rates"] = rate_series(contents)
     data["users"] = user_series(contents, zero_of(contents))
     metric_columns, metric_rows = metric_table(contents.latency.metrics.all())
-    remarks = [(_REMARKS[label], text) for label, text in summary.remarks if label in _REMARKS]
-    unfolded = {election.fault for election in worst(contents.elections, BRIEF_ELECTIONS)}
+    remarks = [remark for remark in summary.remarks if remark.label in _REMARKS][:_MOST_REMARKS]
+    notes, percentiles = _notes(contents), first_percentiles(contents)
+    lacks_names = has_faults and percentiles and percentiles.is_by_protocol
     command = reproduction(contents)
     return render(
         "run.html",
@@ -117,8 +121,12 @@ def _without_plotly(contents: Contents) -> str:
         load=_load(contents),
         summary=summary,
         questions=QUESTIONS,
-        remarks=remarks[:_MOST_REMARKS],
-        notes=_notes(contents),
+        remarks=[(_REMARKS[label], text) for label, text in remarks],
+        further_remarks=[text for label, text in summary.remarks if (label, text) not in remarks and text not in notes],
+        notes=notes,
+        percentiles=percentiles,
+        table_notes=table_notes(contents.latency),
+        limits=[text for _, text in threshold_texts(verdict.check("thresholds"))],
         result=contents.result,
         checks=[check for check in verdict.checks if not race_of(check)],
         colours=_COLOURS,
@@ -129,13 +137,13 @@ def _without_plotly(contents: Contents) -> str:
         counterexample=_counterexample(contents),
         ledgers=ledger_section(verdict),
         faults_section=faults_section(contents),
-        elections=[(election_table(election), election.fault in unfolded) for election in contents.elections],
+        elections=list(map(election_table, contents.elections)),
         services_section=services_section(contents),
         hop_section=hops.html,
         account=account_tables(contents),
         changes=grid_of(contents.changes) if has_faults else whole_run_grid(contents.latency, contents.changes),
         queries=queries,
-        response_times=percentile_table(contents.latency, names_with_total(contents.latency) if has_faults else []),
+        response_times=percentile_table(contents.latency, names_with_total(contents.latency) if lacks_names else []),
         lateness=lateness_text(contents.latency),
         folding=folding_text(contents.latency),
         service_times=percentile_table(contents.latency, sent_late(contents.latency), SERVICE),
@@ -193,7 +201,7 @@ def _notes(contents: Contents) -> list[str]:
 
 
 def _started(contents: Contents) -> str:
-    if contents.info.load.start_ns is not None and (when := utc_time(clock_at_zero(contents))):
+    if contents.info.load.start_ns is not None and (when := utc_time(contents.info.zero_time)):
         return f"load started {when}"
     return (when := utc_time(start_time(contents))) and f"run started {when}"
 
@@ -238,6 +246,7 @@ def _about(contents: Contents) -> dict[str, str]:
         "host": _text(info.host.to_json() if isinstance(info.host, Machine) else info.host),
         "versions": _text(dict(info.versions or load.versions)),
         "load": _text(asked.to_json()),
+        "losses": contents.result.lost if contents.stored.ledgers else "",
     }
 
 

@@ -26,8 +26,6 @@ _WRONG: Final = "wrong data"
 #: The kinds of violation in which an acknowledged write, edit or deletion is gone.
 _LOSSES: Final = ("lost", "lost_edits", "came_back")
 _REF_CHARS: Final = 48
-#: The year 9000. A browser fails on a much later time, which only a damaged record has.
-_LATEST_TIME: Final = 2.2e11
 _SPIKE_WORDS: Final = {f"{when} spike": (f"{when} the spike", when) for when in ("before", "during", "after")}
 
 
@@ -47,7 +45,7 @@ def run_timeline(contents: Contents) -> dict[str, Any]:
     times_s += [_load_end_s(contents, series)] if series else [fault["to"] for fault in faults]
     return {
         "range": _range(times_s) if times_s else None,
-        "clock": clock_at_zero(contents),
+        "clock": contents.info.zero_time,
         "phases": [
             {"name": name, "labels": (WORDS | _SPIKE_WORDS).get(name, [name]), "from": begin_s, "to": end_s}
             for name, begin_s, end_s in phases
@@ -71,14 +69,6 @@ def _only_slowed_by_spikes(contents: Contents) -> bool:
     """The chart of the response times shows that. Bands in the lane of failures would contradict the result."""
     total = contents.latency.summary()
     return are_all_spikes(contents.faults) and not (total.failed or total.unknown)
-
-
-def clock_at_zero(contents: Contents) -> float | None:
-    """Return the Unix time of second 0 of the charts; None unless the run recorded both clocks at that moment."""
-    info = contents.info
-    started = info if info.load.start_ns is None else info.load
-    is_known = started.start_ns is not None and 0 <= (started.start_time or -1) < _LATEST_TIME
-    return started.start_time if is_known else None
 
 
 def _stages(contents: Contents) -> list[dict[str, Any]]:

@@ -87,6 +87,7 @@ def answer_lines(contents: Contents) -> list[Line]:
     if waiting := waiting_of(contents):
         lines.append(("waiting", public(waiting_text(waiting))))
     lines += [(label, public(text)) for label, text in _answers(contents)]
+    lines += [("repair", contents.loss_file)] * bool(contents.loss_file)
     limits = in_reading_order(stored.check(THRESHOLDS).limits.with_default, lambda limit: _severity(limit.verdict))
     lines += _first([("limit", limit_text(limit)) for limit in limits])
     lines += [("limit", ABORTED)] * bool(stored.check(THRESHOLDS).limits.aborted)

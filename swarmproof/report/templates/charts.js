@@ -108,5 +108,8 @@ function drawPercentiles() {
       unifiedhovertitle: {text: "percentile"}},
     yaxis: timeAxis(curves.flatMap(curve => curve.y))}), options);
 }
+// A chart in a closed fold may have been drawn without a width.
+addEventListener("toggle", ({target}) => target.open
+  && target.querySelectorAll(".chart.js-plotly-plot").forEach(chart => Plotly.Plots.resize(chart)), true);
 // After the first screen.
 if (document.getElementById("curve")) addEventListener("load", () => show(drawPercentiles));

@@ -3,7 +3,7 @@
 {
   const FEWEST_ROWS = 4, MOST_ROWS = 10, ROW_PX = 23;
   const screen = document.getElementById("first-screen"), button = document.getElementById("full-text");
-  const box = screen.querySelector("#changes > .table");
+  const box = screen.querySelector(".figures > .table");
   // Half of the next row shows that the table scrolls. A wrapped name takes the room of several rows.
   function showRows(number) {
     const fixedPx = [...box?.querySelectorAll("thead, tfoot") ?? []].reduce((sum, part) => sum + part.offsetHeight, 0);
@@ -16,7 +16,7 @@
     if (screen.matches(".full")) return;
     // In a narrow window the parts are stacked, and cannot all fit.
     const isWide = matchMedia("(min-width:1100px)").matches;
-    let shown = isWide ? FEWEST_ROWS : MOST_ROWS;
+    let shown = isWide ? Math.min(box?.parentNode.dataset.rows ?? FEWEST_ROWS, MOST_ROWS) : MOST_ROWS;
     showRows(shown);
     for (const lines of isWide ? [5, 4, 3, 2, 1] : [4]) {
       screen.style.setProperty("--lines", lines);

@@ -1,4 +1,4 @@
-// The answers to the Prometheus queries, right below the timeline and on its axis.
+// The answers to the Prometheus queries, in the timeline's column and on its axis.
 "use strict";
 {
   const PANEL_PX = 88, MOST_PANELS = 3, KEYS_PX = 30;

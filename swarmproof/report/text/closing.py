@@ -35,8 +35,8 @@ _TO_COPY: Final = re.compile(
 _STYLES: Final = {Value.NO: "red", Value.UNKNOWN: "yellow"}
 
 
-def summary_lines(summary: Summary, report: str = "", *, is_complete: bool = False) -> list[Line]:
-    """With `is_complete`, for an output that has the details: without remarks, and with whole, unwrapped texts."""
+def summary_lines(summary: Summary, report: str = "", losses: str = "", *, is_complete: bool = False) -> list[Line]:
+    """`report` and `losses` are paths. `is_complete` is for an output with the details: no remarks, and whole texts."""
     answers = [(STYLE_OF_VERDICT.get(summary.colour, ""), f"verdict {summary.headline}   ", summary.reason)]
     answers += [("", _label("overload"), summary.overload)] * bool(summary.overload)
     answers += [("", _label("waiting"), summary.waiting)] * bool(summary.waiting)
@@ -44,7 +44,7 @@ def summary_lines(summary: Summary, report: str = "", *, is_complete: bool = Fal
     answers += [("", _label("split"), summary.split)] * bool(summary.split)
     answers += [(_STYLES.get(row.value, ""), _label(row.label), row.text) for row in summary.rows]
     steps = [_label("next") + step for step in summary.next_steps]
-    last = [("", _label("report") + report)] if report else []
+    last = [("", _label(label) + path) for label, path in (("repair", losses), ("report", report)) if path]
     if is_complete:
         return [*((style, head + text) for style, head, text in answers), *(("", step) for step in steps), *last]
     lines = [*_remark_lines(summary.remarks), ("", "")] if summary.remarks else []

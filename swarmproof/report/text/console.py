@@ -7,7 +7,6 @@ from rich.console import Console
 from rich.text import Text
 
 from swarmproof.core.details import wants_details
-from swarmproof.core.listing import name_some
 from swarmproof.core.portable import system
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import REPORT_HTML, RunDirectory
@@ -42,7 +41,7 @@ from swarmproof.report.topics.ends import forms_text
 from swarmproof.report.topics.load_account import account_lines
 from swarmproof.report.topics.metrics import metric_lines
 from swarmproof.report.topics.remarks import bad_redirects, kept_originals, other_pages
-from swarmproof.report.topics.table import console_table
+from swarmproof.report.topics.table import console_table, listeners_note
 from swarmproof.report.wording import encodable, fault_summary
 
 
@@ -76,8 +75,7 @@ def _writable(text: str, encoding: str) -> str:
 def report_lines(contents: Contents, *, with_races: bool = True, with_metrics: bool = True) -> list[Line]:
     """The tables, the details if they are wanted, and the summary."""
     requests = console_table(contents.latency) + _warm_up_lines(contents)
-    if requests and (names := contents.latency.listeners.operations()):
-        requests.append(f"not in the table: the requests of test_start and test_stop ({name_some(names, 2)})")
+    requests += listeners_note(contents.latency) if requests else []
     lines: list[Line] = []
     metrics = metric_lines(contents.latency.metrics) if with_metrics else []
     for table in filter(
@@ -112,7 +110,9 @@ def answer_lines(contents: Contents, *, with_report: bool = True) -> list[Line]:
     summary = summary_of(contents)
     if not wants_details():
         summary = summary.reworded(partial(with_short_names, names=contents.request_names))
-    return _printable(summary_lines(summary, report if with_report else "", is_complete=wants_details()))
+    losses = contents.loss_file and str(contents.run.file(contents.loss_file))
+    paths = (report, losses) if with_report else ()
+    return _printable(summary_lines(summary, *paths, is_complete=wants_details()))
 
 
 def detail_lines(contents: Contents, *, with_races: bool = True) -> list[Line]:

@@ -71,15 +71,18 @@ def reply_lines(violations: Mapping[tuple[str, str], int]) -> list[Line]:
 
 
 def threshold_lines(check: StoredCheck) -> list[Line]:
+    return [(style, labelled("threshold", text)) for style, text in threshold_texts(check)]
+
+
+def threshold_texts(check: StoredCheck) -> list[Line]:
     """One for each limit of a thresholds check (as verdict.json has it), and why the run was ended if it was."""
     evidence = check.limits
     found = [
-        ("" if result.holds else STYLE_OF_VERDICT["missed"],
-         labelled("threshold", f"{_THRESHOLD[result.verdict]}  {result.text}"))
+        ("" if result.holds else STYLE_OF_VERDICT["missed"], f"{_THRESHOLD[result.verdict]}  {result.text}")
         for result in evidence.with_default
-    ]  # fmt: skip
+    ]
     if aborted := evidence.aborted:
-        found.append((STYLE_OF_VERDICT["missed"], labelled("threshold", f"the run was aborted because {aborted}")))
+        found.append((STYLE_OF_VERDICT["missed"], f"the run was aborted because {aborted}"))
     return found
 
 

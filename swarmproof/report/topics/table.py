@@ -117,7 +117,8 @@ def _omission_note(omitted: Collection[str]) -> list[str]:
 
 
 def _notes(store: LatencyStore, rows: Sequence[Summary]) -> list[str]:
-    return [*_intervals_note(store, rows), *filter(None, [lateness_text(store), folding_text(store)])]
+    names = (row.operation for row in rows)
+    return [*_intervals_note(store, names), *filter(None, [lateness_text(store), folding_text(store)])]
 
 
 def folding_text(store: LatencyStore) -> str:
@@ -127,8 +128,18 @@ def folding_text(store: LatencyStore) -> str:
     return "counts by name are lower bounds, because each worker folds its own further names into a shared row"
 
 
-def _intervals_note(store: LatencyStore, rows: Sequence[Summary]) -> list[str]:
-    names = [row.operation for row in rows if store.pushes(row.operation).intervals]
+def listeners_note(store: LatencyStore) -> list[str]:
+    names = store.listeners.operations()
+    return [f"not in the table: the requests of test_start and test_stop ({name_some(names, 2)})"] if names else []
+
+
+def table_notes(store: LatencyStore) -> list[str]:
+    """Return the notes on a table of all names, except those on lateness and on folded names."""
+    return _intervals_note(store, store.operations()) + listeners_note(store)
+
+
+def _intervals_note(store: LatencyStore, shown: Iterable[str]) -> list[str]:
+    names = [name for name in shown if store.pushes(name).intervals]
     if not names:
         return []
     verb = "are" if all(map(store.has_only_intervals, names)) else "include"

@@ -101,6 +101,8 @@ class Step(NamedTuple):
     source: str
     #: It was retried, and an earlier attempt may still take effect.
     may_repeat: bool = False
+    #: The `Event.client` that made it.
+    user: Any = None
 
     @property
     def trace(self) -> BlockTrace:
@@ -112,6 +114,7 @@ class Steps:
 
     def __init__(self, steps: Iterable[Step] = ()) -> None:
         self.values: list[Values | None] = []
+        self._users: list[Any] = []
         self._rows, self._text = bytearray(), bytearray()
         for step in steps:
             self.add(*step)
@@ -126,12 +129,14 @@ class Steps:
         outcome: int,
         source: str,
         may_repeat: bool,
+        user: Any,
     ) -> None:
         text = (key + source).encode("utf-8", "surrogatepass")
         self._text += text
         end, number = len(self._text), _KIND_NUMBERS[kind]
         self._rows += _ROW.pack(call_ns, return_ns, hash(key), end, len(text), len(key), number, outcome, may_repeat)
         self.values.append(values)
+        self._users.append(user)
 
     def column(self, name: str) -> Ints:
         """Return a view of one of `_COLUMNS`. A kind is an index of `STEP_KINDS`."""
@@ -150,7 +155,8 @@ class Steps:
         values, row = self.values[place], _ROW.unpack_from(self._rows, place * _ROW.size)
         call_ns, return_ns, _, end, size, chars, kind, outcome, may_repeat = row
         text = self._text[end - size : end].decode("utf-8", "surrogatepass")
-        return Step(STEP_KINDS[kind], text[:chars], values, call_ns, return_ns, outcome, text[chars:], may_repeat)
+        key, source, user = text[:chars], text[chars:], self._users[place]
+        return Step(STEP_KINDS[kind], key, values, call_ns, return_ns, outcome, source, may_repeat, user)
 
     def __iter__(self) -> Iterator[Step]:
         return map(self.__getitem__, range(len(self)))
@@ -160,6 +166,7 @@ class Steps:
 class Writes:
     refs: list[str] = field(default_factory=list)
     ids: list[str | None] = field(default_factory=list)
+    users: list[Any] = field(default_factory=list)
     #: Packed; see `trace`.
     requests: list[str | None] = field(default_factory=list)
     outcomes: bytearray = field(default_factory=bytearray)
@@ -185,7 +192,7 @@ class Writes:
     def as_step(self, row: int) -> Step:
         ref, times = self.refs[row], (self.call_ns[row], self.return_ns[row])
         values, source = self.field_values.get(row), self.requests[row] or ""
-        return Step(WRITE, ref, values, *times, self.outcomes[row], source, ref in self.attempts)
+        return Step(WRITE, ref, values, *times, self.outcomes[row], source, ref in self.attempts, self.users[row])
 
     def ends(self) -> Ints:
         """When the client stopped waiting for each; `LARGEST` if it never did."""
@@ -266,7 +273,7 @@ def ledgers_in(events: Iterable[Event]) -> dict[str, LedgerHistory]:
     others: dict[str, list[Event]] = defaultdict(list)
     try:
         for row in events.rows if isinstance(events, EventStream) else events:
-            _, what, ref, call_ns, return_ns, status, _, name, request, _, _ = row
+            user, what, ref, call_ns, return_ns, status, _, name, request, _, _ = row
             if what in _KIND_NUMBERS:
                 key, values = ref[0], ref[1]
                 if type(key) is not str or (values is not None if what == DELETE else type(values) is not str):
@@ -274,7 +281,15 @@ def ledgers_in(events: Iterable[Event]) -> dict[str, LedgerHistory]:
                 if what == SAW:
                     call_ns, request = 0 if ref[2] is None else call_ns - int(ref[2]), ref[3]
                 ledgers[name].steps.add(
-                    what, key, values, call_ns, return_ns or LARGEST, _OUTCOMES[status], request or "", len(ref) == 3
+                    what,
+                    key,
+                    values,
+                    call_ns,
+                    return_ns or LARGEST,
+                    _OUTCOMES[status],
+                    request or "",
+                    len(ref) == 3,
+                    user,
                 )
                 continue
             if what != WRITE:
@@ -297,6 +312,7 @@ def ledgers_in(events: Iterable[Event]) -> dict[str, LedgerHistory]:
                 raise ValueError(f"refs and ids must be strings, not {Event(*row).value!r}")
             writes.refs.append(ref)
             writes.ids.append(server_id)
+            writes.users.append(user)
             writes.requests.append(request and intern(request))
             writes.outcomes.append(_OUTCOMES[status])
             writes.call_ns.append(call_ns)

@@ -15,6 +15,7 @@ from swarmproof.judge.history import by_key
 from swarmproof.judge.transactions.columns import STATUS_OK, Transactions
 from swarmproof.judge.transactions.explain import shown
 from swarmproof.judge.transactions.versions import appended_twice
+from swarmproof.records.histories.lost_write_list import LostWrite
 
 
 def losses(history: Transactions, ignored: Collection[int] = ()) -> Losses:
@@ -56,13 +57,18 @@ def losses(history: Transactions, ignored: Collection[int] = ()) -> Losses:
         found.undecided = "the same element was appended twice: the two writes cannot be distinguished"
     if final.of:
         found.lost = found.evidence["lost_appends"] = len(lost)
-    for row in lost:
-        writer = appends.transaction[row]
-        found.missing.append((history.keys[appends.key[row]], moments.call[writer], moments.ret[writer]))
+    found.missing += (_lost_append(history, row) for row in lost)
     if lost:
         first = min(lost, key=lambda row: moments.call[appends.transaction[row]])
         found.example = _example(history, first, lost[first])
     return found
+
+
+def _lost_append(history: Transactions, row: int) -> LostWrite:
+    appends, moments = history.appends, history.moments
+    writer, key = appends.transaction[row], history.keys[appends.key[row]]
+    element, user = history.elements[appends.value[row]], moments.clients[moments.client[writer]]
+    return LostWrite(key, int(moments.call[writer]), int(moments.ret[writer]), key, element, user, "append")
 
 
 def _count_duplicates(history: Transactions, final: FinalReads, found: Losses) -> None:

@@ -16,7 +16,7 @@ from typing import Any, Final
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checker import Asked, Checker
 from swarmproof.judge.claims import LINEARIZABLE, NO_LOST_WRITES
-from swarmproof.judge.data.loss_counts import Losses, end_ns
+from swarmproof.judge.data.loss_counts import Losses, end_ns, lost_event
 from swarmproof.judge.foreign.error_names import EMPTY, error_name
 from swarmproof.judge.foreign.events import LARGEST, Event, mixed
 from swarmproof.judge.foreign.independent import with_keys_unpacked
@@ -128,7 +128,7 @@ def losses(events: Sequence[Event]) -> Losses:
             never_received += len(missing)
             found.lost += len(missing) - unknown
             found.at_least |= bool(unknown)
-            found.missing += [(send.value, send.call_ns, end_ns(send)) for send in missing]
+            found.missing += map(lost_event, missing)
     if never_received:
         found.reason = _never_received(never_received, found.acknowledged)
         if taken := never_received - found.lost:

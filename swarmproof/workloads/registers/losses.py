@@ -17,6 +17,7 @@ from swarmproof.judge.data.loss_counts import NAME, FinalReads, Losses, end_ns
 from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.judge.models.answers import Assessor
 from swarmproof.judge.verdict import grouped, plural
+from swarmproof.records.histories.lost_write_list import LostWrite
 from swarmproof.records.histories.operations import FAIL, OK
 
 _CALL: Final = attrgetter("event.call_ns")
@@ -60,7 +61,11 @@ def losses(events: Sequence[Event], initial: Any = None, start_ns: int | None = 
         register = _Register(key, versions, reads[key], initial)
         lost = register.lost()
         found.lost += len(lost)
-        found.missing += [(key, version.event.call_ns, end_ns(version.event)) for version in lost]
+        for version in lost:
+            event = version.event
+            found.missing.append(
+                LostWrite(key, event.call_ns, end_ns(event), key, version.value, event.client, "write")
+            )
         if lost:
             first = next(iter(lost))
             examples.append((key, first, *lost[first]))

@@ -14,7 +14,7 @@ from typing import Any, Final
 from swarmproof.core.listing import and_more
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checker import Asked
-from swarmproof.judge.data.loss_counts import FinalReads, Losses, end_ns, last_acknowledged
+from swarmproof.judge.data.loss_counts import FinalReads, Losses, end_ns, last_acknowledged, lost_event
 from swarmproof.judge.foreign.events import Event, is_pair, mixed
 from swarmproof.judge.foreign.models import (
     values_read,
@@ -83,16 +83,15 @@ def losses(events: Sequence[Event], *, is_foreign: bool = False) -> Losses:
     final = FinalReads((read.key, read) for read in reads if read.final)
     shown = {key: [(one.call_ns, set(map(element, one.value))) for one in of_key] for key, of_key in final.of.items()}
     missing = [
-        (add.value, add.call_ns, end_ns(add))
+        lost_event(add)
         for add in added
         if any(end_ns(add) < call_ns and element(add.value) not in seen for call_ns, seen in shown.get(add.key, ()))
     ]
     lost = len(missing)
     times_added = _times_added(events)
     twice = {(one.key, name) for one in reads if one.status == OK and one.told for name in _surplus(one, times_added)}
-    found = Losses(
-        "element", len(added), lost, len(twice), undecided=final.gap(last_acknowledged(added)), missing=missing
-    )
+    found = Losses("element", len(added), lost, len(twice), undecided=final.gap(last_acknowledged(added)))
+    found.missing += missing
     found.evidence = {"acknowledged_elements": len(added), "lost_elements": lost} if final.of else {}
     if len({(add.key, element(add.value)) for add in added}) < len(added):
         found.may_hide("a lost add of an element that was added again", _ADD_ONCE, is_foreign=is_foreign)

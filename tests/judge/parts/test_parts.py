@@ -19,6 +19,7 @@ from swarmproof.judge.judging import check_history, judge, verdict_of
 from swarmproof.judge.parts import divided_history
 from swarmproof.judge.parts.divided_history import OPERATION_BYTES, DividedHistory, read_in_parts
 from swarmproof.records.histories.operations import HistoryError, Operation
+from swarmproof.records.histories.spool import Spool
 from tests.judge.parts.random_runs import random_run
 from tests.judge.synthetic import fault, simulate, write_run
 
@@ -107,7 +108,7 @@ def test_only_a_long_history_needs_temporary_space(monkeypatch: pytest.MonkeyPat
 
 
 def test_a_killed_process_leaves_no_file(tmp_path: Path) -> None:
-    code = "from swarmproof.judge.parts.spool import Spool; s = Spool(); s.append(1); s.append(2); input('ready\\n')"
+    code = f"from {Spool.__module__} import Spool; s = Spool(); s.append(1); s.append(2); input('ready\\n')"
     environment = os.environ | {"TMPDIR": str(tmp_path)}
     with subprocess.Popen(
         [sys.executable, "-c", code], stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment

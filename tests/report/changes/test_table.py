@@ -202,3 +202,10 @@ def test_requests_that_a_stop_cut_off_are_not_said_to_have_failed(outcome):
     assert (during.unknown, during.unanswered, bool(during.failed)) == (20, 20, outcome == FAILED)
     text = changes_text(contents.changes, 1)
     assert ("20 requests that had no reply" in text, "did not succeed" in text) == (True, outcome == FAILED)
+
+
+def test_a_stated_wait_is_not_left_as_the_longest_if_another_name_had_a_longer_one():
+    waiting = [*steady("kv put", 0.01), *(("kv put", 20 + number / 10, 0.521, OK) for number in range(12))]
+    uneven = [*steady("kv get", 0.01), ("kv get", 5, 0.6, OK), ("kv get", 20, 0.626, OK)]
+    text = changes_text(run_of(waiting, uneven).changes, 1)
+    assert re.findall(r"(kv \w+) took up to (\d+) ms", text) == [("kv put", "521"), ("kv get", "626")]

@@ -103,7 +103,7 @@ def expected(chosen, since="due"):
     times_us = sorted((one.end - getattr(one, since)) / 1000 for one in chosen)
     percentiles = [
         times_us[math.ceil(len(times_us) * percent / 100) - 1] if len(times_us) >= least else None
-        for percent, least in ((50, 2), (90, 10), (99, 100))
+        for percent, least in ((50, 2), (90, 10), (95, 20), (99, 100))
     ]
     failed, unknown = (sum(one.status == status for one in chosen) for status in ("fail", "info"))
     times = (time_us and pytest.approx(time_us, rel=0.002, abs=1) for time_us in (*percentiles, max(times_us)))
@@ -148,7 +148,7 @@ def test_an_unmet_condition_is_no_failure_and_a_request_without_an_end_has_no_ti
     sent.append(Request("cas", START, START, 0, "never"))
     (election,) = read_contents(write(tmp_path, sent, [fault(1, 4.0, START)])).elections
     (row,) = election.rows
-    assert astuple(row.during) == (1, 0, 0, None, None, None, 1000)
+    assert astuple(row.during) == (1, 0, 0, None, None, None, None, 1000)
     assert (row.before.count, election.unfinished) == (0, 1)
 
 
@@ -251,18 +251,24 @@ def test_the_console_has_the_longest_elections_and_the_page_and_json_have_all(tm
 @pytest.mark.parametrize(
     ("during", "text"),
     [
-        (Figures(0, 0, 0, None, None, None, None), "no request was open in that time"),
-        (Figures(1, 1, 0, None, None, None, 9e3), "1 request was open, 1 failed; max 9.00 ms (before: 4.00 ms)"),
+        (Figures(0, 0, 0, None, None, None, None, None), "no request was open in that time"),
+        (Figures(1, 1, 0, None, None, None, None, 9e3), "1 request was open, 1 failed; max 9.00 ms (before: 4.00 ms)"),
         (
-            Figures(8, 0, 2, 5e3, None, None, 9e3),
+            Figures(8, 0, 2, 5e3, None, None, None, 9e3),
             "0 failed, 2 unknown; p50 5.00 ms, max 9.00 ms (before: 1.00 ms, 4.00",
         ),
-        (Figures(50, 0, 0, 5e3, 6e3, None, 9e3), "p50 5.00 ms, p90 6.00 ms, max 9.00 ms (before: 1.00 ms, 2.00 ms, 4"),
-        (Figures(500, 0, 0, 5e3, 6e3, 7e3, 9e3), "p50 5.00 ms, p99 7.00 ms, max 9.00 ms (before: 1.00 ms, 3.00 ms, 4"),
+        (
+            Figures(50, 0, 0, 5e3, 6e3, None, None, 9e3),
+            "p50 5.00 ms, p90 6.00 ms, max 9.00 ms (before: 1.00 ms, 2.00 ms, 4",
+        ),
+        (
+            Figures(500, 0, 0, 5e3, 6e3, None, 7e3, 9e3),
+            "p50 5.00 ms, p99 7.00 ms, max 9.00 ms (before: 1.00 ms, 3.00 ms, 4",
+        ),
     ],
 )
 def test_an_election_has_two_lines_and_its_table_is_a_detail(monkeypatch, during, text):
-    row = Row("kv get", Figures(900, 0, 0, 1e3, 2e3, 3e3, 4e3), during)
+    row = Row("kv get", Figures(900, 0, 0, 1e3, 2e3, None, 3e3, 4e3), during)
     election = Election(1, "kill", "n1", 4.0, Until.NEW_LEADER, 0.3, (row,))
     assert election_lines([election])[0][-1].split()[:3] == ["kv", "get", "900"]
     monkeypatch.delenv(DETAILS_VARIABLE)

@@ -22,10 +22,11 @@ from swarmproof.judge.counterexamples.store_terms import explain_losses
 from swarmproof.judge.data.lost_writes import final_reads, in_place_before, keys_without_order, lost_writes
 from swarmproof.judge.data.write_marks import TimedWrite, marks_of_columns
 from swarmproof.judge.finding import Finding
-from swarmproof.judge.history import APPEND, GET, NEVER, NONE, STATUS_OK, Bools, History, Ints
+from swarmproof.judge.history import APPEND, DELETE, GET, NEVER, NONE, OP_OF_KIND, STATUS_OK, Bools, History, Ints
 from swarmproof.judge.kinds import LOST_WRITES
 from swarmproof.judge.order.linearizability import Effort
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, grouped, plural, share
+from swarmproof.records.histories.lost_write_list import LOST_WRITE, UNDONE_DELETION, LostWrite, LostWriteList
 
 NAME = "durability"
 
@@ -56,6 +57,7 @@ class _Survey:
         self.written_keys = self.unread_writes = self.overwritten_writes = 0
         self.unread_keys: list[int] = []
         self.is_lost = np.zeros(len(outline), np.bool_)
+        self.listed = LostWriteList()
         self.candidates: list[_Candidate] = []
         #: By the number of a part, its keys whose values are too ambiguous to show a loss.
         self.doubtful: dict[int, set[int]] = {}
@@ -84,10 +86,21 @@ class _Survey:
     def _add_losses(self, part: CasePart) -> None:
         for rows, read in part.lost.values():
             self.is_lost[part.rows[rows]] = self._shows_loss[part.rows[read]] = True
+            self.listed.extend(_described(part.history, rows))
             latest = int(rows[np.argmax(part.history.call[rows])])
             rank = bool(part.history.kind[latest] != APPEND), *rank_of_loss(part, read)
             self.candidates.append(_Candidate(rank, part.number, latest, read))
         self.candidates = sorted(self.candidates)[:_KEYS_TRIED]
+
+
+def _described(history: History, rows: Ints) -> Iterator[LostWrite]:
+    """Yield these writes in the order of their acknowledgements."""
+    for row in rows[np.argsort(history.ret[rows], kind="stable")].tolist():
+        key, kind, version = history.keys[history.key[row]], history.kind[row], history.wrote[row]
+        value = None if version == NONE else history.values[version]
+        finding = UNDONE_DELETION if kind == DELETE else LOST_WRITE
+        sent_ns, acknowledged_ns, user = (int(column[row]) for column in (history.call, history.ret, history.client))
+        yield LostWrite(key, sent_ns, acknowledged_ns, key, value, user, OP_OF_KIND[kind], finding)
 
 
 def assess(case: Case) -> Assessment:
@@ -131,7 +144,7 @@ def _answer(case: Case, acknowledged: int) -> Assessment:
         keys = tuple(history.keys[key] for key in lost)
         by_reason = losses(case)
         evidence["losses"] = [loss.to_json() for loss in by_reason]
-        counts = replace(counts, marks=_marks(case, survey.is_lost), headline_total=acknowledged)
+        counts = replace(counts, marks=_marks(case, survey.is_lost), listed=survey.listed, headline_total=acknowledged)
         evidence["marks"] = counts.marks
         finding = Finding.of(LOST_WRITES, INVALID, reason)
         result = Assessment(

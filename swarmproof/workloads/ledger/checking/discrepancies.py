@@ -7,6 +7,7 @@ from typing import Final, NamedTuple
 
 from swarmproof.core.message import Message
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
+from swarmproof.records.histories.lost_write_list import LOST_WRITE, UNDONE_DELETION
 from swarmproof.workloads.ledger.history import Step
 
 #: The kinds of discrepancy, which are also keys of the evidence.
@@ -21,6 +22,18 @@ STALE_READS: Final = "stale_reads"
 
 WRITE_KINDS: Final = (LOST, DUPLICATED, REFUSED_PRESENT)
 EDIT_KINDS: Final = (LOST_EDITS, CAME_BACK, WRONG_CONTENTS, REFUSED_EDITS, STALE_READS)
+#: These count as lost writes.
+LOSS_KINDS: Final = (LOST, LOST_EDITS, CAME_BACK, WRONG_CONTENTS)
+#: What counterexamples and lost-writes.csv call one discrepancy.
+NAMES: Final = {
+    LOST: LOST_WRITE,
+    DUPLICATED: "applied twice",
+    REFUSED_PRESENT: "refused write",
+    LOST_EDITS: "lost edit",
+    CAME_BACK: UNDONE_DELETION,
+    WRONG_CONTENTS: "wrong contents",
+    REFUSED_EDITS: "refused edit",
+}
 
 
 @dataclass(slots=True, eq=False)
@@ -95,6 +108,11 @@ class Conclusion(NamedTuple):
     def violated(self) -> set[str]:
         """The kinds of discrepancy that make the check INVALID."""
         return {kind for kind, found in self.proven.items() if found and kind != STALE_READS}
+
+    @property
+    def losses(self) -> list[Discrepancy]:
+        """The discrepancies that count as lost writes."""
+        return [discrepancy for kind in LOSS_KINDS for discrepancy in self.proven.get(kind, ())]
 
     def doubt(self, cause: Cause) -> Uncertainty | None:
         return next((doubt for doubt in self.doubts if doubt.cause is cause), None)

@@ -1,6 +1,7 @@
-"""The bounded details of a ledger's check: what each fault put at risk, and which writes went wrong when."""
+"""The details of a ledger's check: what each fault put at risk, and which writes went wrong when."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Any, Final
 
 import numpy as np
@@ -11,9 +12,11 @@ from swarmproof.judge.data.write_marks import TimedWrite, marks
 from swarmproof.judge.foreign.events import LARGEST
 from swarmproof.judge.run_events import Ints
 from swarmproof.judge.verdict import grouped
-from swarmproof.records.histories.entry_values import WHOLE, label_of
+from swarmproof.records.histories.entry_values import WHOLE, fields_of, label_of, readable
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, SAW, WRITE
-from swarmproof.workloads.ledger.checking.discrepancies import REFUSED_EDITS, WRITE_KINDS, Discrepancy
+from swarmproof.records.histories.lost_write_list import LostWrite, LostWriteList, Origin
+from swarmproof.workloads.ledger.checking.discrepancies import LOST, NAMES, REFUSED_EDITS, WRITE_KINDS, Discrepancy
+from swarmproof.workloads.ledger.checking.entries import Entries
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, Step, Steps, Writes
 
 #: For each kind of violation.
@@ -59,6 +62,33 @@ def details(
         evidence["examples"] += [_example(discrepancy, writes, copies, asked) for discrepancy in found[:MAX_EXAMPLES]]
         evidence["marks"] += marks(kind, map(_timed, keys, found), asked.start_ns)
     return evidence
+
+
+def listed_losses(name: str, writes: Writes, known: Entries, losses: Sequence[Discrepancy]) -> LostWriteList:
+    """Return all of them in the order in which they were sent, so that they can be repeated."""
+
+    def described(loss: Discrepancy) -> LostWrite:
+        step, row = loss.step, loss.row
+        ref, server_id = (None, loss.key) if row is None else (writes.refs[row], writes.ids[row])
+        value, found = readable(fields_of(step.values)), readable([(loss.field, loss.seen)]) if loss.seen else None
+        acknowledged_ns = None if step.return_ns == LARGEST else step.return_ns
+        finding = "edit of a lost write" if (loss.kind, step.kind) == (LOST, CHANGE) else NAMES[loss.kind]
+        return LostWrite(
+            ref, step.call_ns, acknowledged_ns, server_id, value, step.user, str(step.trace), finding, found
+        )
+
+    in_order = sorted([*losses, *_edits_of_lost_entries(known, losses)], key=lambda loss: loss.step.call_ns)
+    return LostWriteList(map(described, in_order), Origin(name))
+
+
+def _edits_of_lost_entries(known: Entries, losses: Sequence[Discrepancy]) -> Iterator[Discrepancy]:
+    """They count as no further losses, but a repair needs them."""
+    if not (lost := {loss.row: loss for loss in losses if loss.kind == LOST and loss.row is not None}):
+        return
+    is_edited = known.having(known.acknowledged(CHANGE)) & np.isin(known.rows, list(lost))
+    for number in np.flatnonzero(is_edited).tolist():
+        edits = (step for step in known[number].steps if (step.kind, step.outcome) == (CHANGE, ACKNOWLEDGED))
+        yield from (replace(lost[known.rows.item(number)], step=step) for step in edits)
 
 
 def _timed(key: str, discrepancy: Discrepancy) -> TimedWrite:

@@ -24,16 +24,6 @@ from swarmproof.workloads.ledger.checking.discrepancies import DUPLICATED, LOST,
 from swarmproof.workloads.ledger.checking.evidence import MAX_REFS, OUTCOME_NAMES, at_risk, entries
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, ReadProblem, Step
 
-#: The names of counterexamples.
-_NAMES: Final = {
-    LOST: "lost write",
-    DUPLICATED: "applied twice",
-    kinds.REFUSED_PRESENT: "refused write",
-    kinds.LOST_EDITS: "lost edit",
-    kinds.CAME_BACK: "undone deletion",
-    kinds.WRONG_CONTENTS: "wrong contents",
-    kinds.REFUSED_EDITS: "refused edit",
-}
 _KEEP_WORK: Final = "see in the application's log what became of those writes; to wait longer for them, raise within="
 _RESUME: Final = "keep messages for a client that reconnects, and have listen= resume after the last one that it got"
 
@@ -45,7 +35,7 @@ def assess_ledger(audit: Audit, conclusion: Conclusion) -> Assessment:
         finding = _violation(audit, conclusion, ", and ".join(_violations(audit, conclusion, facts)))
         discrepancy = next(found[0] for found in conclusion.proven.values() if found)
         text = facts["examples"][0].get("sentence") or _write_sentence(audit, discrepancy.step, facts["examples"][0])
-        example = {"kind": _NAMES[discrepancy.kind], LEDGER: audit.name, "sentence": text, "operations": []}
+        example = {"kind": kinds.NAMES[discrepancy.kind], LEDGER: audit.name, "sentence": text, "operations": []}
     elif conclusion.doubts:
         finding = _undecided(audit, conclusion.doubts[0].message)
     else:
@@ -102,10 +92,11 @@ def _write_counts(
     is_deferred = _lacks_deferred_work(audit, conclusion)
     return WriteCounts(
         created + _acknowledged_edits(audit),
-        None if conclusion.verdict == UNKNOWN else _lost_writes(conclusion),
+        None if conclusion.verdict == UNKNOWN else len(conclusion.losses),
         len(conclusion.proven.get(DUPLICATED, ())),
         is_lower_bound=bool(conclusion.gap),
         marks=marks,
+        listed=evidence.listed_losses(audit.name, audit.writes, audit.entries, conclusion.losses),
         headline_total=created if conclusion.violated <= {LOST, DUPLICATED} and not is_deferred else None,
         is_follower=bool(audit.ledger.follows),
         lacks_stored_entries=LOST in conclusion.violated and not is_deferred,
@@ -114,11 +105,6 @@ def _write_counts(
 
 def _acknowledged_edits(audit: Audit) -> int:
     return audit.step_counts.get("changes", 0) + audit.step_counts.get("deletions", 0)
-
-
-def _lost_writes(conclusion: Conclusion) -> int:
-    losses = LOST, kinds.LOST_EDITS, kinds.CAME_BACK, kinds.WRONG_CONTENTS
-    return sum(len(conclusion.proven.get(kind, ())) for kind in losses)
 
 
 def _evidence(audit: Audit, conclusion: Conclusion) -> dict[str, Any]:
@@ -142,7 +128,7 @@ def _evidence(audit: Audit, conclusion: Conclusion) -> dict[str, Any]:
     }
     facts["acknowledged_writes"] = facts["acknowledged"] + _acknowledged_edits(audit)
     if conclusion.verdict != UNKNOWN:
-        lost = _lost_writes(conclusion)
+        lost = len(conclusion.losses)
         facts |= {"lost_writes": lost, "duplicated_writes": facts[DUPLICATED], "lost_at_least": False}
     if conclusion.gap:
         facts |= {"lost_at_least": True, LOST: facts[LOST] or None}
