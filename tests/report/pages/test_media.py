@@ -9,6 +9,7 @@ from types import SimpleNamespace
 import pytest
 from playwright.sync_api import Page, expect
 
+from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.comparison.outputs.pages import comparison_page, trend_page
 from swarmproof.report.comparison.result.of_pair import result_of_pair
 from swarmproof.report.comparison.result.of_trend import result_of_trend
@@ -19,6 +20,7 @@ from swarmproof.supervisor.search.summary import SUMMARY_HTML, PublishedTexts, S
 from swarmproof.supervisor.search.trial import SeriesTrial
 from tests.report import made
 from tests.report.pages.many_names import FAILING, LONG, SLOW, many_names
+from tests.stored.releases import WITH_FIGURES
 from tests.support.browser import Chromium, chromium, keep, nameless
 
 LAPTOP, PHONE = {"width": 1366, "height": 768}, {"width": 390, "height": 844}
@@ -46,10 +48,18 @@ def compared_page(_: Path) -> str:
     return comparison_page(result_of_pair(a, b), a, b)
 
 
+def stored_page(folder: Path, name: str) -> str:
+    """A real run, with services, their map and the slowest requests."""
+    next(release for release in WITH_FIGURES if release.version == "0.7.0").unpack(folder)
+    return made.render_html(read_contents(RunDirectory(folder / name)))
+
+
 PAGES: dict[str, Callable[[Path], str]] = {
     "names": lambda _: made.render_html(many_names()),
     "fault": lambda _: made.render_html(many_names(has_fault=True)),
     "invalid": lambda folder: made.render_html(read_contents(made.invalid_run(folder))),
+    "main": lambda folder: stored_page(folder, "main"),
+    "staging": lambda folder: stored_page(folder, "staging"),
     "comparison": compared_page,
     "trend": lambda _: trend_page(result_of_trend([many_names(slow_s=slow_s) for slow_s in (0.002, 0.002, 1.2)])),
     "search": search_page,
