@@ -2,6 +2,8 @@
 "use strict";
 {
   const SORTED_FROM_ROWS = 3, FILTERED_FROM_ROWS = 13;
+  // A browser shrinks a wide page by up to a third for printing, and cuts the rest.
+  const MOST_PRINTED_COLUMNS = 18;
   const SCALES = {us: 1e-6, ms: 1e-3, min: 60, h: 3600, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30, kB: 1e3, MB: 1e6, GB: 1e9};
   const create = (tag, properties) => Object.assign(document.createElement(tag), properties);
 
@@ -54,12 +56,14 @@
     if (box.classList.toggle("large", rows.length >= FILTERED_FROM_ROWS)) heads[0].append(...filterOf(rows));
     let widthPx;
     const fit = () => {
-      if (widthPx === box.offsetWidth) return;
-      widthPx = box.offsetWidth;
+      const isPaper = document.documentElement.matches(".paper");
+      if (!isPaper && widthPx === box.offsetWidth) return;
+      widthPx = isPaper ? undefined : box.offsetWidth;
       box.classList.remove("cards");
-      box.classList.toggle("cards", box.scrollWidth > box.clientWidth + 1);
+      box.classList.toggle("cards", isPaper ? heads.length > MOST_PRINTED_COLUMNS : box.scrollWidth > box.clientWidth + 1);
     };
     fit();
+    addEventListener("paper", fit);
     new ResizeObserver(() => requestAnimationFrame(fit)).observe(box);
   }
 }
