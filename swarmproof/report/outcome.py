@@ -57,13 +57,19 @@ def draft_reports(contents: Contents, new: Replacement) -> None:
 
 def draft_missing_losses(contents: Contents, new: Replacement) -> None:
     """Write lost-writes.csv if a run with losses lacks it, as those up to 0.7.0 do. Errors: OSError."""
-    if contents.stored.has_lost_writes and not contents.has_loss_file:
-        try:
-            draft_lost_writes(judge_run(RunDirectory(contents.run.path), LatencyLoader()), new)
-        except (HistoryError, RunDirectoryError) as error:
-            new.drafts.file(LOST_WRITES_CSV).unlink(missing_ok=True)
-            contents.notes.append(note := f"the lost writes cannot be listed: {error}")
-            contents.warnings.append(note)
+    if contents.has_loss_file or not contents.stored.has_lost_writes:
+        return
+    try:
+        verdict = judge_run(RunDirectory(contents.run.path), LatencyLoader())
+        if StoredVerdict.from_json(verdict.to_json()).lost_writes == contents.stored.lost_writes:
+            draft_lost_writes(verdict, new)
+            return
+        why = "the records now give another count than the stored verdict; `swarmproof check` renews both"
+    except (HistoryError, RunDirectoryError) as error:
+        new.drafts.file(LOST_WRITES_CSV).unlink(missing_ok=True)
+        why = str(error)
+    contents.notes.append(note := f"the lost writes cannot be listed: {why}")
+    contents.warnings.append(note)
 
 
 def _replace_verdict(run: RunDirectory, verdict: Verdict, loader: LatencyLoader, *, with_reports: bool) -> Kept | None:

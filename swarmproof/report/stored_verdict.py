@@ -323,7 +323,12 @@ class StoredVerdict(JsonRecord):
 
     @property
     def has_lost_writes(self) -> bool:
-        return any(check.verdict == INVALID and check.facts.lost_writes for check in self.checks)
+        return bool(self.lost_writes)
+
+    @property
+    def lost_writes(self) -> int:
+        """The proven losses of all checks."""
+        return sum(check.facts.lost_writes or 0 for check in self.checks if check.verdict == INVALID)
 
     @property
     def ledgers(self) -> dict[str, LedgerEvidence]:

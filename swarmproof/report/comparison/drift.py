@@ -8,7 +8,7 @@ A step that is as large as a slowdown after a fault needs no test.
 """
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Final
 
 import numpy as np
@@ -27,6 +27,11 @@ _LEAST_BEFORE_STEP: Final = 2
 _LEAST_AFTER_STEP: Final = 3
 #: A jump is judged by the scatter of the runs before it alone, which takes so many.
 _LEAST_BEFORE_JUMP: Final = 3
+#: A jump by this factor needs no test, which few runs of many names would hardly ever pass.
+PLAIN_JUMP: Final = 2
+#: A jump of one run must exceed this power of the largest spike in so many runs.
+_SPIKE_POWER: Final = 1.5
+_SPIKE_RUNS: Final = 12
 #: Among more figures, one too often ends with three outliers in a row, so a step needs one more run.
 _FEW_FIGURES: Final = 10
 #: Equal figures come from the histogram's three digits, and prove no scatter below this share.
@@ -60,17 +65,27 @@ def has_drifted(values: Sequence[float], figures: int, others: Sequence[float] =
     return min(chances) < FALSE_ALARMS / figures
 
 
-def runs_since_jump(values: Sequence[float], figures: int) -> int:
+def largest_spike(series: Iterable[Sequence[float]]) -> float:
+    """Return the largest factor by which a recent run of any series lay above both its neighbours, or below them."""
+    triples = (zip(values, values[1:], values[2:], strict=False) for values in (one[-_SPIKE_RUNS:] for one in series))
+    factors = (max(value / max(a, b), min(a, b) / value) for of_series in triples for a, value, b in of_series)
+    return max(factors, default=1.0)
+
+
+def runs_since_jump(values: Sequence[float], figures: int, spike: float = 1.0) -> int:
     """Return how many of the newest values lie far above the earlier ones, or 0. They may be too few for a drift.
 
-    The lowest of them must exceed the prediction interval of the earlier logarithms, at the same chance as a drift.
+    The lowest of them must have doubled, or exceed the prediction interval of the earlier logarithms. That interval
+    does not allow for outliers, of which many names have some in every run, so it must also exceed the `largest_spike`.
     """
-    logarithms = np.log(values)
+    logarithms, least = np.log(values), math.log(min(spike**_SPIKE_POWER, SLOWDOWN_FACTOR))
     for runs in range(min(_LEAST_AFTER_STEP, len(values) - _LEAST_BEFORE_JUMP), 0, -1):
         earlier, lowest = logarithms[:-runs], logarithms[-runs:].min()
+        if (rise := lowest - earlier.max()) < max(math.log1p(LEAST_RISE), least / runs):
+            continue
         scatter = max(float(earlier.std(ddof=1)), _LEAST_SCATTER) * math.sqrt(1 + 1 / len(earlier))
         chance = student_tail(float(lowest - earlier.mean()) / scatter, len(earlier) - 1)
-        if lowest - earlier.max() >= math.log1p(LEAST_RISE) and chance * _LEAST_AFTER_STEP < FALSE_ALARMS / figures:
+        if rise >= math.log(PLAIN_JUMP) or chance * _LEAST_AFTER_STEP < FALSE_ALARMS / figures:
             return runs
     return 0
 

@@ -3,6 +3,7 @@
 plotly.js (4.8 MB) is embedded from the installed package, so the interactive charts need no network.
 """
 
+from collections.abc import Sequence
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -12,7 +13,7 @@ lazy from plotly.offline import get_plotlyjs
 from swarmproof.core.details import FURTHER_DOWN
 from swarmproof.records.examples.logs import read_example_logs
 from swarmproof.records.histories.resource_notes import RACE_KINDS, UNTRIED_RACE
-from swarmproof.records.measurements.latency import SERVICE
+from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.run_info import Machine
 from swarmproof.records.run_directory import REPORT_HTML, RunDirectory, write_atomically
@@ -143,10 +144,10 @@ def _without_plotly(contents: Contents) -> str:
         account=account_tables(contents),
         changes=grid_of(contents.changes) if has_faults else whole_run_grid(contents.latency, contents.changes),
         queries=queries,
-        response_times=percentile_table(contents.latency, names_with_total(contents.latency) if lacks_names else []),
+        response_times=times_table(contents.latency, names_with_total(contents.latency) if lacks_names else []),
         lateness=lateness_text(contents.latency),
         folding=folding_text(contents.latency),
-        service_times=percentile_table(contents.latency, sent_late(contents.latency), SERVICE),
+        service_times=times_table(contents.latency, sent_late(contents.latency), SERVICE),
         stage_table=stage_table(contents.breakdown.stages),
         class_table=class_table(contents.breakdown),
         no_classes=NO_CLASSES,
@@ -259,3 +260,11 @@ def _text(value: Any) -> str:
 def reproduction(contents: Contents) -> str:
     """The command that runs the same test with the same seed."""
     return repeat_command(contents)
+
+
+def times_table(
+    store: LatencyStore, names: Sequence[str | None], kind: str = RESPONSE
+) -> tuple[list[str], list[list[str]], list[str] | None]:
+    """Return the columns, the rows, and the total if it stands below other rows."""
+    columns, rows = percentile_table(store, names, kind)
+    return (columns, rows[:-1], rows[-1]) if None in names and rows[1:] else (columns, rows, None)

@@ -21,11 +21,12 @@ def build(
     seconds: int = 14,
     per_s: float = 6,
     fails: str = "",
+    every: int = 3,
     hangs: str = "",
     lost: int | None = None,
     users: int = 20,
 ) -> Contents:
-    """A third of the requests named `fails` fail, and one named `hangs` takes 3 s. `lost` is for a ledger of orders."""
+    """One in `every` requests named `fails` fails, and one named `hangs` takes 3 s. `lost` is for a ledger."""
     rng, run, recorder = (
         np.random.default_rng(number),
         RunDirectory.create(root / str(number), "shop"),
@@ -35,7 +36,7 @@ def build(
         for place, factor in enumerate(rng.lognormal(0, 0.1, int(seconds * per_s))):
             end_ns = 1000 * S + int(place * S / per_s)
             sent_ns = end_ns - (3 * S if name == hangs and place == 40 else int(time_ms * factor * 1e6))
-            recorder.record(name, sent_ns, sent_ns, end_ns, FAILED if name == fails and place % 3 == 0 else OK)
+            recorder.record(name, sent_ns, sent_ns, end_ns, FAILED if name == fails and place % every == 0 else OK)
     log = LatencyLog(run.latency_dir / "a.msgpack", "a")
     log.append(recorder.take())
     log.close()

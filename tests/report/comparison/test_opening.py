@@ -1,9 +1,10 @@
 """Comparisons and trends begin with what changed, or say in one line that nothing did."""
 
+import numpy as np
 import pytest
 
 from swarmproof.report.comparison.change import read_change
-from swarmproof.report.comparison.drift import runs_since_jump
+from swarmproof.report.comparison.drift import largest_spike, runs_since_jump
 from swarmproof.report.comparison.estimates import HIGHER, LOWER, TOO_FEW
 from swarmproof.report.comparison.outputs.console import comparison_lines, trend_lines
 from swarmproof.report.comparison.outputs.markdown import comparison_markdown, trend_markdown
@@ -11,6 +12,8 @@ from swarmproof.report.comparison.outputs.pages import comparison_page, trend_pa
 from swarmproof.report.comparison.result.of_pair import result_of_pair
 from swarmproof.report.comparison.result.of_trend import result_of_trend
 from swarmproof.report.comparison.result.opening import Tone
+from swarmproof.report.contents import read_contents
+from swarmproof.report.pages.html import times_table
 from tests.report.comparison.builds import SHOP, build
 
 SLOW = SHOP | {"GET /cart": 60}
@@ -63,7 +66,7 @@ def test_equal_times_hide_no_other_change(tmp_path, damage, label, tone):
     runs = [*(build(tmp_path, at) for at in range(5)), build(tmp_path, 5, **damage)]
     for result in (result_of_pair(*runs[-2:]), result_of_trend(runs)):
         assert (labels(result)[:2], result.opening.tone) == (["same", label], tone)
-        assert "nothing changed" not in result.opening.lines[0].text
+        assert "nothing" not in result.opening.lines[0].text
 
 
 def test_an_outage_that_moves_no_percentile_is_shown(tmp_path):
@@ -107,6 +110,81 @@ def test_a_jump_must_exceed_the_scatter_of_the_earlier_runs():
     assert runs_since_jump([50, 51, 49, 50, 80], 3) == 1
     assert runs_since_jump([30, 60, 45, 50, 80], 3) == 0
     assert runs_since_jump([50, 50, 50, 50, 55], 3) == 0
+
+
+@pytest.mark.parametrize("names", [10, 200])
+@pytest.mark.parametrize(
+    "noise",
+    [
+        lambda rng, size: 0.05 * rng.standard_t(3, size),
+        lambda rng, size: rng.exponential(0.12, size),
+        lambda rng, size: rng.normal(0, 0.04, size) + (rng.random(size) < 0.03) * rng.uniform(0.2, 0.8, size),
+    ],
+    ids=["heavy tails", "skewed", "outliers"],
+)
+@pytest.mark.further
+def test_the_outliers_of_equal_builds_are_rarely_a_jump(names, noise):
+    rng, trends = np.random.default_rng(1), 100
+
+    def has_alarm():
+        times = np.exp(noise(rng, (names, 10)))
+        spike = largest_spike(times.tolist())
+        highest = times[times.argmax(axis=1) >= 7]  # no other can have jumped
+        return any(runs_since_jump(values, names, spike) for values in highest)
+
+    assert sum(has_alarm() for _ in range(trends)) <= 0.05 * trends
+
+
+def test_a_doubled_time_is_a_jump_among_many_names_and_few_runs():
+    assert runs_since_jump([5, 5.4, 4.7, 5.1, 15], 400, spike=1.3) == 1
+
+
+@pytest.mark.parametrize(("time_ms", "label"), [(7, "same"), (12, "unclear"), (30, "slower")])
+def test_the_spike_of_another_name_hides_only_a_smaller_jump(tmp_path, time_ms, label):
+    usual = {"GET /": 5, "GET /cart": 20}
+    result = trend(tmp_path, usual, usual, usual | {"GET /cart": 60}, usual, usual, usual | {"GET /": time_ms})
+    assert labels(result) == [label]
+
+
+def test_a_headline_does_not_deny_a_change_that_is_too_small_for_a_line(tmp_path):
+    runs = [build(tmp_path, at, {"GET /": 115 if at == 5 else 100}, per_s=40) for at in range(6)]
+    for result in (result_of_pair(*runs[-2:]), result_of_trend(runs)):
+        assert labels(result) == ["same"]
+        assert "20%" in result.opening.headline
+
+
+def test_failures_that_have_not_quite_doubled_are_shown(tmp_path):
+    runs = (build(tmp_path, every, {"GET /": 10}, per_s=200, fails="GET /", every=every) for every in (20, 11))
+    result = result_of_pair(*runs)
+    assert (labels(result), result.opening.tone) == (["same", "failed"], Tone.DOUBTFUL)
+
+
+def test_a_name_that_the_other_run_may_have_folded_is_neither_new_nor_missing(tmp_path):
+    runs = [build(tmp_path, at, SHOP | {"GET (other names)": 5, f"GET /items/{at}": 5}) for at in range(2)]
+    result = result_of_pair(*runs)
+    assert (labels(result), result.opening.tone) == (["same", "folded", "folded"], Tone.GOOD)
+    assert {"new", "missing"}.isdisjoint(labels(result_of_trend(runs)))
+
+
+def test_the_total_of_a_comparison_is_not_among_the_rows_that_sort(tmp_path):
+    runs = build(tmp_path, 1), build(tmp_path, 2, SLOW)
+    rows, _, foot = comparison_page(result_of_pair(*runs), *runs).partition("<tfoot>")
+    assert ">all requests</td>" not in rows
+    assert foot.partition("</tfoot>")[0].count(">all requests</td>") > 1
+
+
+def test_markdown_escapes_the_head_of_a_trend_once(tmp_path):
+    runs = [build(tmp_path, at) for at in range(2)]
+    for run, value in zip(runs, ("a|b", "c_d"), strict=True):
+        run.facts["labels"] = {"build": value}
+        run.run.write_json("run.json", run.facts)
+    text = trend_markdown(result_of_trend([read_contents(run.run) for run in runs]))
+    assert "| <code>a&#124;b</code> | <code>c&#95;d</code> |" in text
+
+
+def test_the_folded_table_of_a_run_keeps_its_total_below(tmp_path):
+    columns, rows, total = times_table(build(tmp_path, 1).latency, [*SHOP, None])
+    assert ([row[0] for row in rows], total[0], len(total)) == (list(SHOP), "all", len(columns))
 
 
 def test_earlier_runs_say_nothing_of_a_newer_one_with_another_load(tmp_path):

@@ -186,3 +186,15 @@ def test_a_run_of_an_earlier_release_gets_the_file_and_is_not_damaged_by_it(tmp_
     assert str(run.file(LOST_WRITES_CSV)) in capsys.readouterr().out
     assert rows_of(run, "ledger", "id") == [("discs", "/discs/19"), ("maps", "/maps/5"), ("tapes", "/tapes/13")]
     assert read_contents(run).damage == {}
+
+
+def test_report_adds_no_list_that_contradicts_the_stored_verdict(tmp_path, capsys):
+    run = shop_with_losses(tmp_path)
+    judge(run.path, write=True)
+    run.file(LOST_WRITES_CSV).unlink()
+    stored = run.read_json("verdict.json")
+    next(check for check in stored["checks"] if check["evidence"].get("lost_writes"))["evidence"]["lost_writes"] = 5
+    run.write_json("verdict.json", stored)
+    report_runs([run.path], Printer(), html=None, as_json=False)
+    assert not run.file(LOST_WRITES_CSV).exists()
+    assert "cannot be listed" in capsys.readouterr().out

@@ -20,7 +20,7 @@ from swarmproof.report.comparison.outputs.tables import (
 from swarmproof.report.comparison.result.of_pair import PairResult
 from swarmproof.report.comparison.result.of_trend import TrendResult
 from swarmproof.report.comparison.result.opening import Opening
-from swarmproof.report.markdown import fenced, inline, joined, labelled_block, plain, table, verbatim_table
+from swarmproof.report.markdown import fenced, inline, joined, labelled_block, table, verbatim_table
 from swarmproof.report.numbers import some, utc_time
 from swarmproof.report.published.lines import public
 
@@ -64,9 +64,8 @@ def _opening(title: str, opening: Opening) -> list[str]:
 
 
 def _tables(tables: Sequence[Table]) -> list[str]:
-    """A head may have the values of a label."""
     shown = [one.shortened() for one in tables if one.is_public]
-    return [part for one in shown for part in (table([*map(plain, one.head)], one.rows), one.more)]
+    return [part for one in shown for part in (table(one.head, one.rows), one.more)]
 
 
 def _measured(outcome: Outcome, found: Comparison) -> str:

@@ -7,7 +7,9 @@ from swarmproof.core.exit_codes import EXIT_INVALID, EXIT_THRESHOLD, EXIT_VALID
 from swarmproof.core.listing import name_some
 from swarmproof.judge.questions import DATA
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, UNKNOWN
+from swarmproof.records.measurements.request_names import is_folded
 from swarmproof.records.run.invocation import Way
+from swarmproof.report.comparison.drift import LEAST_RISE
 from swarmproof.report.comparison.each_name import has_risen
 from swarmproof.report.comparison.result.opening import ALL_REQUESTS, Line, Tone, first_lines
 from swarmproof.report.contents import Contents
@@ -45,6 +47,10 @@ class _Shares(NamedTuple):
     def shares(self) -> tuple[float, float]:
         return self.parts[0] / self.sizes[0], self.parts[1] / self.sizes[1]
 
+    @property
+    def may_have_risen(self) -> bool:
+        return self.shares[1] >= (1 + LEAST_RISE) * self.shares[0] and has_risen(self.shares, self.sizes)
+
     def has_changed(self, step: int, names: int) -> bool:
         """Whether the share has risen, or with a `step` of -1 fallen."""
         less, more = self.shares[::step]
@@ -57,8 +63,11 @@ def name_lines(a: Side, b: Side) -> Iterator[Line]:
     for label, tone, side, other in (("new", Tone.NEUTRAL, b, a), ("missing", Tone.DOUBTFUL, a, b)):
         store, known = side.run.latency, set(other.run.latency.operations())
         sizes = {name: sum(store.outcomes(name)[:CANCELLED]) for name in store.operations() if name not in known}
-        if names := [f"{name} ({count(sizes[name])} ×)" for name in sorted(sizes, key=lambda name: -sizes[name])]:
-            text = f"only in {side.word}: {name_some(names, _MOST_NAMES)}"
+        names = [f"{name} ({count(sizes[name])} ×)" for name in sorted(sizes, key=lambda name: -sizes[name])]
+        text = f"only in {side.word}: {name_some(names, _MOST_NAMES)}" if names else ""
+        if names and any(map(is_folded, known)):
+            yield Line("folded", f"{text}; {other.word} had too many names, and may have counted these in a shared row")
+        elif names:
             yield Line(label, text, tone, some(len(names), f"{label} request"))
 
 
@@ -94,9 +103,12 @@ def _outcome_lines(
     worse = "clearly more", Tone.BAD, f"more {noun}"
     doubtful = "more, but their number differs from fault to fault", Tone.DOUBTFUL, f"possibly more {noun}"
     yield from first_lines([line(row, *(doubtful if has_faults and row.parts[0] else worse)) for row in more])
-    if not more and None in rows and not rows[None].parts[0]:
+    total = None if more else rows.get(None)
+    if total and not total.parts[0]:
         first = max(rows.values(), key=lambda row: row.parts[1])  # the total, unless one name has them all
         yield line(first, "too few to tell from chance", Tone.DOUBTFUL, f"possibly more {noun}")
+    elif total and not has_faults and total.may_have_risen:
+        yield line(total, "more, but one burst can explain that", Tone.DOUBTFUL, f"possibly more {noun}")
     yield from first_lines([line(row, "clearly fewer", Tone.GOOD, f"fewer {noun}") for row in fewer])
 
 

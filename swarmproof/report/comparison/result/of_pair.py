@@ -31,7 +31,6 @@ from swarmproof.report.comparison.result.beside_times import (
 from swarmproof.report.comparison.result.opening import (
     ALL_REQUESTS,
     ONE_RESPONSE,
-    UNCHANGED,
     Line,
     Opening,
     Shift,
@@ -165,7 +164,7 @@ def _with_gate(opening: Opening, outcomes: Sequence[Outcome], code: int) -> Open
     if failed := [one.limit for one in outcomes if one.outcome == FAILED]:
         lines = [line for line in lines if line.label != "same"]
         headline = headline if opening.tone is Tone.BAD else name_some(failed)
-    elif code != EXIT_VALID and headline == UNCHANGED:
+    elif code != EXIT_VALID and not any(line.brief for line in lines):
         headline = "no clear change"
     if tone is Tone.GOOD and opening.tone in (Tone.BAD, Tone.DOUBTFUL):
         word, tone = f"{word}, but", Tone.DOUBTFUL

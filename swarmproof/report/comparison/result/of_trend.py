@@ -5,7 +5,14 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from swarmproof.core.listing import name_some
-from swarmproof.report.comparison.drift import LEAST_RUNS, has_drifted, runs_since_jump
+from swarmproof.report.comparison.drift import (
+    LEAST_RISE,
+    LEAST_RUNS,
+    PLAIN_JUMP,
+    has_drifted,
+    largest_spike,
+    runs_since_jump,
+)
 from swarmproof.report.comparison.estimates import HIGHER, LOWER, TOO_FEW, WITHIN
 from swarmproof.report.comparison.name_trends import LEAST_REQUESTS, NameTrend, comparable
 from swarmproof.report.comparison.result.beside_times import (
@@ -53,6 +60,10 @@ class _Series:
         #: Runs with the same load say nothing about a newer one with another.
         self.has_newest = bool(self.measured) and self.measured[-1] in trend.compared
         self._figures = sum(len(self._points(us)) >= LEAST_RUNS for one in trend.names for us in one.times_us.values())
+        self._spikes = {
+            figure: largest_spike(list(self._points(one.times_us[figure]).values()) for one in trend.names)
+            for figure in LEAST_REQUESTS
+        }
 
     def _points(self, values: Sequence[float | None], places: Sequence[int] | None = None) -> dict[int, float]:
         return {at: value for at in (self._trend.compared if places is None else places) if (value := values[at])}
@@ -74,7 +85,7 @@ class _Series:
         if has_risen:
             says, words, first = HIGHER, f"drifted {noise_words(HIGHER, noise)}", min(points)
         elif self.has_newest and len(points) >= LEAST_RUNS:
-            says, words, first = self._judge(points, noise)
+            says, words, first = self._judge(points, noise, self._spikes.get(figure))
         else:
             points = self._points(values, self._trend.compared if self._has_pair else self.measured)
             says, words, first = TOO_FEW, noise_words(TOO_FEW, noise), min(points, default=0)
@@ -82,17 +93,19 @@ class _Series:
             return None
         last = max(points)
         runs = self._words[first], self._words[last]
-        return Shift(name, figure, unit, points[first], points[last], says, words, runs=runs)
+        # An earlier regression that was taken back looks like a spike, and must not hide the next one.
+        is_peak = (says, figure) == (WITHIN, "p50") and points[last] >= PLAIN_JUMP * max([*points.values()][:-1])
+        return Shift(name, figure, unit, points[first], points[last], says, words, runs=runs, is_peak=is_peak)
 
     @property
     def _has_pair(self) -> bool:
         return self.has_newest and len(self._trend.compared) > 1
 
-    def _judge(self, points: Mapping[int, float], noise: str) -> tuple[str, str, int]:
+    def _judge(self, points: Mapping[int, float], noise: str, spike: float | None) -> tuple[str, str, int]:
         """Return the direction, its words, and the place of the run to compare the newest with."""
         places, values, figures = list(points), list(points.values()), max(1, self._figures)
         for says, series in ((HIGHER, values), (LOWER, [1 / value for value in values])):
-            if runs := runs_since_jump(series, figures):
+            if runs := runs_since_jump(series, figures, spike or largest_spike([values])):
                 words = f"{noise_words(says, noise)}, for {some(runs, 'run')} so far"
                 return says, words, places[-runs - 1]
         says = LOWER if has_drifted(values[::-1], figures) else WITHIN
@@ -106,8 +119,8 @@ def result_of_trend(runs: Sequence[Contents], *, with_changes: bool = False) -> 
     timed = [one for one in trend.names if sum(map(bool, one.counts)) > 1]
     longest = _longest_response(trend, runs, series.measured)
     by_name = [[*series.of_name(one), *(shift for shift in longest if shift.name == one.name)] for one in timed]
-    # The tests of a trend have a least change of their own.
-    times = Times.of(by_name, (), 0, _rule(trend, series, settings))
+    # The tests of a trend apply their least change themselves, and say nothing about smaller ones.
+    times = replace(Times.of(by_name, (), 0, _rule(trend, series, settings)), unnamed_below=LEAST_RISE)
     is_blind = times.is_blind or not (series.has_newest and trend.runs[-1].count)
     others = list(_other_lines(trend, runs))
     if settings and not is_blind:

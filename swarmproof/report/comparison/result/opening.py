@@ -19,7 +19,6 @@ MOST_LINES: Final = 3
 #: The name of the figures of all requests together.
 ALL_REQUESTS: Final = "all requests"
 ONE_RESPONSE: Final = "one response cannot be told from noise"
-UNCHANGED: Final = "nothing changed"
 #: A headline has so many parts, the worst ones.
 _MOST_BRIEFS: Final = 3
 #: The median stands for a request, unless a higher percentile has changed by so many times its factor.
@@ -73,6 +72,8 @@ class Shift:
     paired: float | None = None
     #: In a trend, the runs that `a` and `b` are from.
     runs: tuple[str, str] | None = None
+    #: In a trend, whether `b` is far above all earlier runs.
+    is_peak: bool = False
 
     @property
     def ratio(self) -> float:
@@ -88,7 +89,7 @@ class Shift:
         """Whether a time has risen too far to be passed over, although that may be noise."""
         rise_us = self.b - self.a
         if self.figure == "p50":
-            return self.ratio >= (FACTOR if rise_us >= NOTICEABLE_US else SLOWDOWN_FACTOR)
+            return self.is_peak or self.ratio >= (FACTOR if rise_us >= NOTICEABLE_US else SLOWDOWN_FACTOR)
         return self.ratio >= SLOWDOWN_FACTOR and rise_us >= (WAIT_US if self.figure == "max" else MIN_RISE_S * US_PER_S)
 
     def is_clear(self, least: float) -> bool:
@@ -103,7 +104,7 @@ class Shift:
         return f"{self.name}: {self.figure} went from {before} to {after}, {times(self.ratio)}; {self.noise}"
 
     def to_json(self) -> dict[str, Any]:
-        values = {key: value for key, value in asdict(self).items() if key != "noise"}
+        values = {key: value for key, value in asdict(self).items() if key not in ("noise", "is_peak")}
         return values | {"ratio": round(self.ratio, 4)}
 
 
@@ -126,7 +127,8 @@ class Times:
     rule: str
     #: Whether so little was judged that the lack of a change says nothing.
     is_blind: bool
-    has_small_changes: bool
+    #: A time may have clearly changed by less than this share without being named; 0 if none has.
+    unnamed_below: float
 
     @classmethod
     def of(cls, by_name: Sequence[Sequence[Shift]], total: Sequence[Shift], least: float, rule: str) -> Times:
@@ -137,7 +139,7 @@ class Times:
             shifts += [one for one in total if one.is_clear(least)][:1]
         shifts.sort(key=lambda one: _rank(one, least), reverse=True)
         is_small = any(one.is_clear(0) for figures in by_name for one in figures)
-        return cls(shifts, least, judged, len(by_name) - judged, rule, not judged, is_small)
+        return cls(shifts, least, judged, len(by_name) - judged, rule, not judged, least * is_small)
 
     def clear(self, says: str) -> list[Shift]:
         return [one for one in self.shifts if one.says == says and one.is_clear(self.least)]
@@ -160,11 +162,16 @@ class Times:
             brief = "cannot tell whether the times changed" * (not (slower or suspects))
             yield Line("unclear", f"cannot tell{which}: {self.rule}", Tone.DOUBTFUL, brief)
 
+    def unchanged(self, subject: str) -> str:
+        """Return the claim for times without any `lines`."""
+        if self.unnamed_below:
+            return f"{subject} clearly changed by {100 * self.unnamed_below:g}% or more"
+        return f"{subject} changed by more than the noise"
+
     def sameness(self, subject: str) -> Line:
         """Return the line for times without any `lines`."""
-        extent = f"{self.least:.0%} or more" if self.has_small_changes else "more than the noise"
         rare = f"; {count(self.unjudged)} too rare to tell" * bool(self.unjudged)
-        return Line("same", f"{subject} changed by {extent} ({some(self.judged, 'request')} compared{rare})", Tone.GOOD)
+        return Line("same", f"{self.unchanged(subject)} ({some(self.judged, 'request')} compared{rare})", Tone.GOOD)
 
 
 def _rank(shift: Shift, least: float) -> tuple[bool, bool, bool, float]:
@@ -219,9 +226,11 @@ class Opening:
             lines = [found.sameness("no response time" if any(line.brief for line in rest) else "nothing")]
         lines += rest
         worst_first = sorted((line for line in lines if line.brief), key=lambda line: list(Tone).index(line.tone))
-        headline = ", ".join([*dict.fromkeys(line.brief for line in worst_first)][:_MOST_BRIEFS]) or UNCHANGED
+        headline = ", ".join([*dict.fromkeys(line.brief for line in worst_first)][:_MOST_BRIEFS])
         tone = worst_first[0].tone if worst_first else Tone.GOOD
-        return cls(headline, tone, lines, [*found.shifts, *(shift for shift, _ in figures)])
+        return cls(
+            headline or found.unchanged("nothing"), tone, lines, [*found.shifts, *(shift for shift, _ in figures)]
+        )
 
     def places(self) -> dict[str, int]:
         """Return the rank of each name that has a shift, from 0 for the worst."""
