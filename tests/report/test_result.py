@@ -75,7 +75,7 @@ def test_the_console_ends_with_the_closing_block(invalid):
     write_html(invalid)
     block = render_report(invalid).rpartition("\n\n")[2].splitlines()
     labels = [line.split()[0] for line in block if not line.startswith("not checked")]
-    assert labels == ["verdict", "clients", "lost", "recovery", "limits", "test", "next", "report"]
+    assert labels == ["verdict", "clients", "lost", "recovery", "limits", "test", "next", "repair", "report"]
 
 
 @pytest.mark.parametrize(
