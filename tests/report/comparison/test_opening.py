@@ -65,8 +65,8 @@ def test_times_come_first_and_then_names_failures_and_lost_writes(tmp_path):
 def test_equal_times_hide_no_other_change(tmp_path, damage, label, tone):
     runs = [*(build(tmp_path, at) for at in range(5)), build(tmp_path, 5, **damage)]
     for result in (result_of_pair(*runs[-2:]), result_of_trend(runs)):
-        assert (labels(result)[:2], result.opening.tone) == (["same", label], tone)
-        assert "nothing" not in result.opening.lines[0].text
+        assert (labels(result)[0], labels(result)[-1], result.opening.tone) == (label, "same", tone)
+        assert "nothing" not in result.opening.lines[-1].text
 
 
 def test_an_outage_that_moves_no_percentile_is_shown(tmp_path):
@@ -156,7 +156,7 @@ def test_a_headline_does_not_deny_a_change_that_is_too_small_for_a_line(tmp_path
 def test_failures_that_have_not_quite_doubled_are_shown(tmp_path):
     runs = (build(tmp_path, every, {"GET /": 10}, per_s=200, fails="GET /", every=every) for every in (20, 11))
     result = result_of_pair(*runs)
-    assert (labels(result), result.opening.tone) == (["same", "failed"], Tone.DOUBTFUL)
+    assert (labels(result), result.opening.tone) == (["failed", "same"], Tone.DOUBTFUL)
 
 
 def test_a_name_that_the_other_run_may_have_folded_is_neither_new_nor_missing(tmp_path):

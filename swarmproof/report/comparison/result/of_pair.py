@@ -158,11 +158,12 @@ def _other_lines(found: Comparison, a: Contents, b: Contents) -> Iterator[Line]:
 
 
 def _with_gate(opening: Opening, outcomes: Sequence[Outcome], code: int) -> Opening:
-    """A limit may be on a figure that the opening does not follow, so its failure overrules the words for no change."""
+    """A limit that has failed or is open overrules the words for no change."""
     word, tone = _GATE_WORDS.get(code, ("FAILED", Tone.BAD))
     headline, lines = opening.headline, opening.lines
-    if failed := [one.limit for one in outcomes if one.outcome == FAILED]:
+    if code != EXIT_VALID:
         lines = [line for line in lines if line.label != "same"]
+    if failed := [one.limit for one in outcomes if one.outcome == FAILED]:
         headline = headline if opening.tone is Tone.BAD else name_some(failed)
     elif code != EXIT_VALID and not any(line.brief for line in lines):
         headline = "no clear change"

@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Iterator, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from enum import StrEnum
 from typing import Any, Final
 
@@ -222,9 +222,12 @@ class Opening:
     def of(cls, found: Times, figures: Sequence[tuple[Shift, Line]], others: Sequence[Line]) -> Opening:
         """`figures` are the clear changes that are no response times."""
         lines, rest = list(found.lines()), [*first_lines([line for _, line in figures]), *others]
-        if not lines:
-            lines = [found.sameness("no response time" if any(line.brief for line in rest) else "nothing")]
-        lines += rest
+        if lines:
+            lines += rest
+        elif any(line.brief for line in rest):  # what did change comes first
+            lines = [*rest, replace(found.sameness("no response time"), tone=Tone.NEUTRAL)]
+        else:
+            lines = [found.sameness("nothing"), *rest]
         worst_first = sorted((line for line in lines if line.brief), key=lambda line: list(Tone).index(line.tone))
         headline = ", ".join([*dict.fromkeys(line.brief for line in worst_first)][:_MOST_BRIEFS])
         tone = worst_first[0].tone if worst_first else Tone.GOOD
