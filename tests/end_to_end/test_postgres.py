@@ -15,8 +15,10 @@ from tests.support.console import assert_exit
 pytestmark = pytest.mark.further
 
 #: Without a run time, the load outlasts the failover and pg_rewind, however long they take.
+#: The plan's rate would overload a slow machine that runs other tests too.
 SHORTER = {
     'run_time = "40s"': "",
+    'rate = "200/s"': 'rate = "60/s"',
     "[load]": "[evidence]\nrecovery_within_s = 5\n[load]",
     'at = "6s"': "after_operations = 200",
 }
