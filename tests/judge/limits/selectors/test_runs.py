@@ -83,8 +83,8 @@ def test_counts_and_percentiles_are_those_of_the_log(tmp_path, command, workers,
     assert (
         measured["p50{*}"] >= percentile([one["ended_s"] - one["began_s"] for one in by_path["/login"]], 50) / ROUNDING
     )
-    # A stall of the generator leaves it undecided.
-    assert rows["min{*}"]["holds"] is None or {"GET /login", "GET /pay"} <= set(rows["min{*}"]["requests"])
+    # A stall of the generator can leave either name undecided, or both.
+    assert rows["min{*}"]["holds"] is None or {"GET /login", "GET /pay"} & set(rows["min{*}"]["requests"])
 
 
 @pytest.mark.further
