@@ -1,4 +1,7 @@
-"""Delivers the master's answers to a worker that is stopping its users. Locust reads no message until they have."""
+"""Delivers the master's answers to a worker that is stopping its users.
+
+Locust reads no message while it handles one, and `stop`, `quit` and some of our own wait for the users.
+"""
 
 import contextlib
 from collections import deque
@@ -28,7 +31,7 @@ def receive_while_stopping(worker: Any, message_type: str, is_awaited: Callable[
                 (handle if message.type == message_type else postponed.append)(message)
 
     def handle_message(message: Any) -> None:
-        if message.type not in ("stop", "quit"):
+        if message.type == message_type:
             handle(message)
             return
         reader = gevent.spawn(read_ahead)

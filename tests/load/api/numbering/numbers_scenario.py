@@ -7,7 +7,8 @@ from urllib.parse import urlencode
 from uuid import uuid4
 
 import gevent
-from locust import HttpUser, SequentialTaskSet, TaskSet, constant, task
+from locust import HttpUser, SequentialTaskSet, TaskSet, constant, events, task
+from locust.runners import MasterRunner
 
 from swarmproof import FastHttpUser, Load, Metric, iteration_number, user_number
 
@@ -100,6 +101,20 @@ class Stopping(Numbered, HttpUser):
 
     def on_stop(self):
         send(self, self.id)
+
+
+class StoppingLate(Stopping):
+    """It reads its numbers after a slow listener of the master has made the workers stop their users."""
+
+    def on_stop(self):
+        time.sleep(1)
+        super().on_stop()
+
+
+@events.test_stop.add_listener
+def clean_up(environment, **_):
+    if isinstance(environment.runner, MasterRunner) and environment.user_classes == [StoppingLate]:
+        time.sleep(0.4)
 
 
 class Constructing(HttpUser):

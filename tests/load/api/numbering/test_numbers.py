@@ -113,6 +113,15 @@ def test_a_worker_gets_numbers_while_it_stops(run: Run, options: list[str], web:
     assert run.served() == 4
 
 
+@pytest.mark.further
+def test_a_worker_gets_numbers_after_a_slow_listener_of_the_master(run: Run) -> None:
+    options = {"command": "locust", "users": 2, "rate": None, "workers": 1, "until_stopped": True}
+    run.start(SCENARIO, "StoppingLate", run.host, "--stop-timeout=60", **options)
+    run.wait_for(lambda: run.log.read_text().count("/waiting") == 2)
+    run.stop()
+    assert run.served() == 2
+
+
 @pytest.mark.extended
 def test_numbers_are_not_reused_when_workers_join_leave_and_die(run: Run) -> None:
     arguments = ("Ours", run.host, "--enable-rebalancing")
