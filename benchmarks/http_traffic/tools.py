@@ -57,6 +57,8 @@ class Tool(NamedTuple):
     gogc: int = 100
     #: Whether swarmproof applies its optimizations of Locust and the libraries.
     optimized: bool = True
+    #: Whether Python's experimental JIT compiler is on.
+    jit: bool = False
 
     def can_send(self, traffic: Traffic) -> bool:
         if traffic.listener == "http2":
@@ -100,6 +102,7 @@ class Tool(NamedTuple):
             **({"SSL_CERT_FILE": str(server.folder / "bundle.pem")} if self.name == "k6" else {}),
             "HOME": str(server.folder),
             "PYTHONWARNINGS": "ignore",
+            "PYTHON_JIT": str(int(self.jit)),
             "OPENSSL_CONF": OPENSSL_CONF,
             SWITCH: "" if self.optimized else "1",
             "GOGC": str(self.gogc),
