@@ -21,6 +21,8 @@ FAILED: Final = "FAILED"
 KEPT: Final = "kept"
 UNKNOWN: Final = "unknown"
 
+_NOT_IN_JSON: Final = ("is_awaited", "shortage", "tells_changed_ends")
+
 
 class GateError(ValueError):
     """A limit that cannot be read, or is about nothing; one sentence."""
@@ -99,6 +101,8 @@ class NameOutcome:
     interval: Interval | None = None
     #: For a name of paired runs that was not compared: whether a longer load would change that.
     is_awaited: bool = False
+    #: Whether `text` says that its requests now end elsewhere.
+    tells_changed_ends: bool = False
 
     @property
     def change(self) -> float:
@@ -120,6 +124,8 @@ class Outcome:
     interval: Interval | None = None
     #: The greatest, if the outcome is UNKNOWN for lack of data.
     shortage: Shortage | None = None
+    #: Whether `text` says that some requests now end elsewhere.
+    tells_changed_ends: bool = False
 
     @property
     def label(self) -> str:
@@ -143,7 +149,7 @@ def _json_object(fields: list[tuple[str, Any]]) -> dict[str, Any]:
     return {
         key: None if value in (math.inf, -math.inf) else value
         for key, value in fields
-        if key not in ("is_awaited", "shortage") and (value or key not in ("names", "interval"))
+        if key not in _NOT_IN_JSON and (value or key not in ("names", "interval"))
     }
 
 

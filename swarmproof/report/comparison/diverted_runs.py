@@ -2,7 +2,6 @@
 
 import math
 from collections.abc import Collection
-from typing import Final
 
 from swarmproof.core.listing import and_more
 from swarmproof.judge.checks.performance.diverted_limits import Diverted, named_request
@@ -16,8 +15,6 @@ from swarmproof.report.comparison.change import Change
 from swarmproof.report.comparison.changed_ends import changed_ends
 from swarmproof.report.comparison.figures import whole_samples
 from swarmproof.report.contents import Contents
-
-OTHER_WORK: Final = "which is not the same work"
 
 
 def redirects_text(
@@ -53,7 +50,7 @@ def changed_ends_text(change: Change, base: Contents, run: Contents) -> str:
         return ""
     subject = "it" if named_request(samples) else found[0].operation
     others = and_more(len(found) - 1, before=" (", after=")")
-    return f"{subject} {found[0].text}{others}, {OTHER_WORK}"
+    return f"{subject} {found[0].text}{others}, which is not the same work"
 
 
 def _includes(samples: Samples, route: str) -> bool:

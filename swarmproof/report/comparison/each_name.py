@@ -85,7 +85,8 @@ class EachName:
         text = f"{self._change.text}: {'; '.join(filter(None, parts))}"
         base, run, interval = next(((one.base, one.run, one.interval) for one in failed + unknown), (None, None, None))
         shortage = None if failed else self._shortage(unknown, rare if lack else [])
-        return Outcome(self._change.text, outcome, text, base, run, names, interval, shortage)
+        tells_ends = any(one.tells_changed_ends for one in suspected[:_MOST_LISTED] + unknown[:_MOST_LISTED])
+        return Outcome(self._change.text, outcome, text, base, run, names, interval, shortage, tells_ends)
 
     def _shortage(self, unknown: Sequence[NameOutcome], rare: Sequence[NameOutcome]) -> Shortage | None:
         """Return the greatest. Of the `rare` names, at least the busiest that is still sent must become comparable."""

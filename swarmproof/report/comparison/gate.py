@@ -16,6 +16,7 @@ from swarmproof.core.lookups import reading_once
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.checks.performance.doubts import Caller, decide
 from swarmproof.judge.checks.performance.doubts import Outcome as Standing
+from swarmproof.judge.checks.performance.doubts.table import CHANGED_ENDS
 from swarmproof.judge.limit_language.limit_names import REQUEST_PREFIX, find_metric, find_request, name_note
 from swarmproof.judge.limit_language.selector_syntax import EACH, parse_selector
 from swarmproof.judge.limit_language.selectors import each_name
@@ -34,7 +35,7 @@ from swarmproof.report.comparison.change import (
     Outcome,
     read_change,
 )
-from swarmproof.report.comparison.diverted_runs import OTHER_WORK, changed_ends_text
+from swarmproof.report.comparison.diverted_runs import changed_ends_text
 from swarmproof.report.comparison.doubts import ComparedEach, ComparedLimit, ComparedName
 from swarmproof.report.comparison.each_name import NEW, RARE, SUSPECTED, EachName, listed
 from swarmproof.report.comparison.estimates import Estimator
@@ -181,6 +182,7 @@ def _judge_change(change: Change, base: Contents, run: Contents, limited: Set[st
         decision = decide(ComparedEach(standing, found.run, runs, judge), Caller.COMPARE)
     else:
         decision = decide(ComparedLimit(standing, found.run, runs, judge, found.base, is_limited), Caller.COMPARE)
+        found = replace(found, tells_changed_ends=decision.rests_on(CHANGED_ENDS))
     found = _unknown_if(found, "; ".join(why.text for why in decision.messages))
     if not why and found.outcome != KEPT:
         found = _with_changed_ends(found, selected(change, base, run), is_each=is_each)
@@ -193,7 +195,8 @@ def _with_changed_ends(found: Outcome, runs: Selected, *, is_each: bool) -> Outc
     change = replace(runs.change, operation=None) if is_each else runs.change
     if not (why := changed_ends_text(change, runs.base, runs.run)):
         return found
-    return replace(found, text=found.text if OTHER_WORK in found.text else f"{found.text}; {why}", shortage=None)
+    text = found.text if found.tells_changed_ends else f"{found.text}; {why}"
+    return replace(found, text=text, shortage=None, tells_changed_ends=True)
 
 
 def _judge_each(change: Change, estimator: Estimator, limited: Set[str | None]) -> Outcome:
@@ -207,8 +210,11 @@ def _judge_each(change: Change, estimator: Estimator, limited: Set[str | None]) 
         runs = Selected(replace(change, operation=REQUEST_PREFIX * is_shadowed + found.name), base, run)
         is_limited = not limited.isdisjoint((None, found.name))
         reading = ComparedName(_STANDINGS[found.outcome], found.run, runs, found.base, found.name, is_limited)
-        why = decide(reading, Caller.COMPARE).why
-        return replace(found, outcome=UNKNOWN, text=f"{found.text}, but {why.text}") if why else found
+        decision = decide(reading, Caller.COMPARE)
+        if not decision.why:
+            return found
+        text = f"{found.text}, but {decision.why.text}"
+        return replace(found, outcome=UNKNOWN, text=text, tells_changed_ends=decision.rests_on(CHANGED_ENDS))
 
     if why := why_too_short(change.statistic, estimator):
         found = Outcome(change.text, UNKNOWN, f"{change.text}: too little data; {why}")

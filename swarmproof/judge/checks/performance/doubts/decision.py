@@ -25,6 +25,10 @@ class Decision(NamedTuple):
     def why(self) -> Message | None:
         return self.messages[0] if self.messages else None
 
+    def rests_on(self, name: str) -> bool:
+        """Whether the row with this name is the first that applies."""
+        return self.doubt is not None and self.doubt.name == name
+
     def applied_to(self, result: Result, limit: Limit) -> Result:
         """Return the result that was read, unless it is in doubt."""
         return Result.unknown(limit, self.why, self.measured) if self.why else result

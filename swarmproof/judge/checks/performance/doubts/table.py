@@ -70,6 +70,9 @@ lazy from swarmproof.judge.checks.performance.doubts.recovery_bounds import (
 
 _MET, _MISSED, _UNMEASURED, _UNKNOWN = Outcome.MET, Outcome.MISSED, Outcome.UNMEASURED, Outcome.UNKNOWN
 
+#: The row whose reason `compare` also gives for limits that are not met.
+CHANGED_ENDS: Final = "changed-ends"
+
 # Why callers leave rows out.
 _WHILE_RUNNING: Final = {
     Caller.ABORT: "only a figure that misses its limit ends a run, and the result has the other doubts",
@@ -440,7 +443,7 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
         omitted=_ONLY_COMPARE,
     ),
     Doubt(
-        "changed-ends", Cause.REDIRECTS, _MET | _UNMEASURED, OfTwoFigures,
+        CHANGED_ENDS, Cause.REDIRECTS, _MET | _UNMEASURED, OfTwoFigures,
         lambda on: on.why_changed_ends_matter(),
         "A time or a rate includes a name whose requests [now end elsewhere](reports.md#where-requests-end).",
         omitted=_ONLY_COMPARE,
