@@ -72,7 +72,7 @@ def _confirmed_margin(change: Change, found: Outcome, base: Contents, run: Conte
         return ""
     steps = 100 if change.statistic.is_ratio else 1
     percent, (sign, direction) = (math.floor(100 * steps * worst) + 1) / steps, ">+" if change.above else "<-"
-    wider = read_change(f"{change.text.rpartition(sign)[0].strip()} {sign} {direction}{percent:g}%")
+    wider = read_change(f"{change.subject} {sign} {direction}{percent:g}%")
     (confirmed,) = judge_changes([wider], base, run)
     if confirmed.outcome != KEPT:
         return ""

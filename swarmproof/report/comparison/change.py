@@ -21,7 +21,7 @@ FAILED: Final = "FAILED"
 KEPT: Final = "kept"
 UNKNOWN: Final = "unknown"
 
-_NOT_IN_JSON: Final = ("is_awaited", "shortage", "tells_changed_ends")
+_NOT_IN_JSON: Final = ("above", "is_awaited", "shortage", "tells_changed_ends")
 
 
 class GateError(ValueError):
@@ -37,6 +37,8 @@ class Change:
     operation: str | None
     above: bool
     by: float
+    #: The metric and the operation as they were written.
+    subject: str
 
     @property
     def statistic(self) -> Statistic:
@@ -98,6 +100,8 @@ class NameOutcome:
     base: float | None
     run: float | None
     count: tuple[int, int]
+    #: That of the limit: whether a rise is the worse direction.
+    above: bool
     interval: Interval | None = None
     #: For a name of paired runs that was not compared: whether a longer load would change that.
     is_awaited: bool = False
@@ -105,9 +109,10 @@ class NameOutcome:
     tells_changed_ends: bool = False
 
     @property
-    def change(self) -> float:
-        """As in `Interval`, and paired if it can be; 0 without an interval."""
-        return (self.interval.paired or self.interval.change) if self.interval else 0.0
+    def worsening(self) -> float:
+        """The change towards the limit, paired if it can be; 0 without an interval."""
+        change = (self.interval.paired or self.interval.change) if self.interval else 0.0
+        return change if self.above else -change
 
 
 @dataclass(frozen=True, slots=True)
@@ -136,8 +141,7 @@ class Outcome:
         """Return the names that failed, the open ones and then the others, each with the worst change first."""
 
         def rank(found: NameOutcome) -> tuple[bool, bool, float]:
-            sign = 1 if read_change(self.limit).above else -1
-            return found.outcome == FAILED, found.outcome == UNKNOWN, sign * found.change
+            return found.outcome == FAILED, found.outcome == UNKNOWN, found.worsening
 
         return sorted(self.names, key=rank, reverse=True)
 
@@ -176,4 +180,5 @@ def read_change(text: str) -> Change:
     operation = match["operation"]
     if statistic.is_of_outages and operation is not None:
         raise GateError(f"{text!r}: {metric} applies to the whole run and takes no operation")
-    return Change(text.strip(), metric, operation.strip() if operation is not None else None, above, by)
+    subject = text[: match.start("sign")].strip()
+    return Change(text.strip(), metric, operation.strip() if operation is not None else None, above, by, subject)

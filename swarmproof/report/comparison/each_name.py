@@ -74,7 +74,7 @@ class EachName:
         suspected = self._suspected(names) if failed else []
         unknown, rare = ([one for one in some_names if one not in suspected] for some_names in (unknown, rare))
         parts = [
-            listed(sorted(failed, key=lambda found: -abs(found.change))),
+            listed(sorted(failed, key=lambda found: -abs(found.worsening))),
             listed(suspected, SUSPECTED),
             listed(unknown, "inconclusive: "),
             "" if failed else lack,
@@ -105,7 +105,7 @@ class EachName:
 
         def result(outcome: str, text: str) -> NameOutcome:
             is_awaited = is_paired and outcome == RARE and self._is_still_sent(name)
-            return NameOutcome(name, outcome, text, base, run, found.sizes, found.interval, is_awaited)
+            return NameOutcome(name, outcome, text, base, run, found.sizes, change.above, found.interval, is_awaited)
 
         if not before:
             return result(NEW, f"has {some(after, 'request')}")

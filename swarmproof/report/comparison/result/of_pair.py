@@ -162,7 +162,7 @@ def _with_gate(opening: Opening, outcomes: Sequence[Outcome], code: int) -> Open
     word, tone = _GATE_WORDS.get(code, ("FAILED", Tone.BAD))
     headline, lines = opening.headline, opening.lines
     if code != EXIT_VALID:
-        lines = [line for line in lines if line.label != "same"]
+        lines = [line for line in lines if not line.is_sameness]
     if failed := [one.limit for one in outcomes if one.outcome == FAILED]:
         headline = headline if opening.tone is Tone.BAD else name_some(failed)
     elif code != EXIT_VALID and not any(line.brief for line in lines):

@@ -55,6 +55,8 @@ class Line:
     brief: str = ""
     #: What a file for CI has in place of a `text` that may quote a reply.
     published: str = ""
+    #: Whether it says that no time has changed.
+    is_sameness: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -171,7 +173,8 @@ class Times:
     def sameness(self, subject: str) -> Line:
         """Return the line for times without any `lines`."""
         rare = f"; {count(self.unjudged)} too rare to tell" * bool(self.unjudged)
-        return Line("same", f"{self.unchanged(subject)} ({some(self.judged, 'request')} compared{rare})", Tone.GOOD)
+        text = f"{self.unchanged(subject)} ({some(self.judged, 'request')} compared{rare})"
+        return Line("same", text, Tone.GOOD, is_sameness=True)
 
 
 def _rank(shift: Shift, least: float) -> tuple[bool, bool, bool, float]:
