@@ -53,9 +53,9 @@ def some(number: int, noun: str) -> str:
     return f"{count(number)} {noun if number == 1 else plural}"
 
 
-def utc_time(at_s: float | None) -> str:
-    """`2026-01-31 12:00:00 UTC`, or "" if the timestamp is missing or out of range."""
+def utc_time(at_s: float | None, form: str = "%Y-%m-%d %H:%M:%S UTC") -> str:
+    """`2026-01-31 12:00:00 UTC` by default, or "" if the timestamp is missing or out of range."""
     try:
-        return "" if at_s is None else time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(at_s))
+        return "" if at_s is None else time.strftime(form, time.gmtime(at_s))
     except ValueError, OverflowError, OSError:
         return ""

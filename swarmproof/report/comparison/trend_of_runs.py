@@ -79,11 +79,9 @@ class Trend:
         return self.label or "time (UTC)"
 
     def ticks(self) -> list[str]:
-        """Return a short text for each run: the value of its label, or its time without the year and the zone."""
-        return [
-            row.labels.get(self.label) or row.when.partition("-")[2].removesuffix(" UTC" * (not self.label)) or "?"
-            for row in self.runs
-        ]
+        """Return a short text for each run: the value of its label, or its time without the year."""
+        form = "%m-%d %H:%M:%S UTC" if self.label else "%m-%d %H:%M:%S"
+        return [row.labels.get(self.label) or utc_time(row.start_time, form) or "?" for row in self.runs]
 
     def words(self) -> list[str]:
         """Return what a sentence calls each run: its label, or its folder if those differ, or else its time."""
