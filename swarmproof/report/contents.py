@@ -80,7 +80,7 @@ _GONE_AFTER_S: Final = 10.0
 _EVIDENCE: Final = ("invalid_keys", "unknown_keys", "losses")
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, eq=False)
 class Contents:
     """What there is of a run. ``notes`` are sentences about what there is not."""
 

@@ -11,7 +11,7 @@ from swarmproof.judge.outages.recovery import WORDS
 from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.report.comparison.changed_ends import ChangedEnds, changed_ends
 from swarmproof.report.comparison.compared_metrics import MetricPair, compared_metrics
-from swarmproof.report.comparison.estimates import Estimator
+from swarmproof.report.comparison.estimates import Estimator, estimator_of
 from swarmproof.report.comparison.load_settings import NOT_SET, Setting, load_settings, option_settings
 from swarmproof.report.comparison.periods import Timing, timing_of
 from swarmproof.report.contents import Contents, start_time
@@ -129,7 +129,7 @@ def compare(a: Contents, b: Contents) -> Comparison:
     for label, contents in (("A", a), ("B", b)):
         results = (result for check in contents.stored.checks for result in check.limits.with_default)
         notes += [f"{label} missed a threshold: {result.text}" for result in results if result.holds is False]
-    runs = Estimator(a, b)
+    runs = estimator_of(a, b)
     metrics, about_both = compared_metrics(runs)
     if not common:
         about_both.insert(0, "the runs have no operation in common, so there are no percentiles to compare")

@@ -9,6 +9,7 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
+from swarmproof.core.lookups import lookup
 from swarmproof.core.units import US_PER_S
 from swarmproof.judge.checks.performance.measuring import metric_figure
 from swarmproof.judge.limit_language.limits import Stretch
@@ -171,6 +172,12 @@ class Estimator:
         observed = Observations(before, after, weights, statistic.is_ratio, blurs[:, np.newaxis])
         typical = observed.typical_change() if self.is_paired and statistic.percent else None
         return typical, *bounds(observed, max(1, names), is_paired=self.is_paired, limit=self._following.limit)
+
+
+@lookup
+def estimator_of(base: Contents, run: Contents) -> Estimator:
+    """Within `reading_once`, the limits, the advice and the table share one, which tests each figure only once."""
+    return Estimator(base, run)
 
 
 def of_recoveries(statistic: Statistic, base_s: Sequence[float], run_s: Sequence[float], blur_s: float) -> Estimate:

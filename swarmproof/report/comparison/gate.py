@@ -38,7 +38,7 @@ from swarmproof.report.comparison.change import (
 from swarmproof.report.comparison.diverted_runs import changed_ends_text
 from swarmproof.report.comparison.doubts import ComparedEach, ComparedLimit, ComparedName
 from swarmproof.report.comparison.each_name import NEW, RARE, SUSPECTED, EachName, listed
-from swarmproof.report.comparison.estimates import Estimator
+from swarmproof.report.comparison.estimates import Estimator, estimator_of
 from swarmproof.report.comparison.excess import judge_figures, why_too_short, with_shortage
 from swarmproof.report.comparison.periods import Timing, timing_of
 from swarmproof.report.comparison.selected_runs import (
@@ -168,7 +168,7 @@ def _judge_change(change: Change, base: Contents, run: Contents, limited: Set[st
     is_each = is_of_each_name(change, (base.latency, run.latency))
 
     def judge(runs: Selected) -> Outcome:
-        estimator = Estimator(runs.base, runs.run)
+        estimator = estimator_of(runs.base, runs.run)
         if is_each:
             return _judge_each(runs.change, estimator, {None} if is_limited else limited)
         return judge_figures(runs.change, estimator)
@@ -187,7 +187,7 @@ def _judge_change(change: Change, base: Contents, run: Contents, limited: Set[st
     if not why and found.outcome != KEPT:
         found = _with_changed_ends(found, selected(change, base, run), is_each=is_each)
     found = replace(found, text=found.text + name_note(run.latency, change.operation))
-    return found if is_each else _with_other_names(change, found, Estimator(base, run))
+    return found if is_each else _with_other_names(change, found, estimator_of(base, run))
 
 
 def _with_changed_ends(found: Outcome, runs: Selected, *, is_each: bool) -> Outcome:

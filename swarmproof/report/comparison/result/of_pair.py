@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.core.listing import name_some
+from swarmproof.core.lookups import reading_once
 from swarmproof.core.units import US_PER_S
 from swarmproof.judge.limit_language.statistics import statistic_named
 from swarmproof.records.measurements.histogram import supports
@@ -15,7 +16,7 @@ from swarmproof.report.comparison.compared_metrics import MetricPair
 from swarmproof.report.comparison.comparing import PERCENTILES, Comparison, OperationPair, compare
 from swarmproof.report.comparison.drift import LEAST_RISE
 from swarmproof.report.comparison.each_name import MOST_UNCOMPARED
-from swarmproof.report.comparison.estimates import LOWER, TOO_FEW, Estimator, needed_samples
+from swarmproof.report.comparison.estimates import LOWER, TOO_FEW, Estimator, estimator_of, needed_samples
 from swarmproof.report.comparison.excess import why_too_short
 from swarmproof.report.comparison.figures import with_ends
 from swarmproof.report.comparison.gate import judge_runs
@@ -73,11 +74,12 @@ class PairResult:
         return {"what_changed": self.opening.to_json()} | self.comparison.to_json() | asked
 
 
+@reading_once()
 def result_of_pair(a: Contents, b: Contents, limits: Sequence[Change] = ()) -> PairResult:
     """Errors: GateError."""
     outcomes, code = judge_runs(limits, a, b)
     steps = list(next_steps(limits, outcomes, a, b)) if code == EXIT_UNKNOWN else []
-    found, runs = compare(a, b), Estimator(a, b)
+    found, runs = compare(a, b), estimator_of(a, b)
     shortness = why_too_short(statistic_named("p50"), runs)
     rule = shortness or _rule_of_samples(runs)
     usual = _LEAST_PAIRED_CHANGE if runs.is_paired else LEAST_RISE
