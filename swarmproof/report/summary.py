@@ -188,9 +188,7 @@ class _Writer:
         untold = [found for found in (*decision.problems, *decision.noted) if found.sentence not in self._stated]
         untold = [found for found in untold if found.effect in FAILING or not clients.startswith(found.sentence)]
         advice = steps_of(decision, self._contents) or [suggestion(self._contents, decision)]
-        steps = tuple(
-            redact(completed(step, self._contents, details)) for step in with_overload(advice, self._contents)
-        )
+        steps = tuple(map(redact, completed(with_overload(advice, self._contents), self._contents, details)))
         remarks = tuple(remarks_of(self._contents, result, untold, details))
         waiting = waiting_of(self._contents)
         where = (redact(waiting_text(waiting)), waiting.service, waiting.place) if waiting else ("", "", "")

@@ -149,7 +149,7 @@ def test_a_step_of_a_search_is_repeated(tmp_path):
 
 
 def try_command(directory):
-    return completed("`swarmproof try`", read_contents(directory)).strip("`")
+    return completed(["`swarmproof try`"], read_contents(directory))[0].strip("`")
 
 
 @pytest.mark.parametrize("web", [False, True], ids=["headless", "web"])

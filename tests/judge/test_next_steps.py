@@ -122,7 +122,7 @@ def test_a_remedy_names_only_logs_that_exist_and_have_content(tmp_path, printed)
         (tmp_path / "nodes" / name / "log").write_text(text)
     remedies = [step for kind in KINDS.values() for step in (kind.remedy, kind.remedy_if_unknown)]
     assert not [step for step in remedies if "nodes/" in step]
-    steps = [completed(step, contents) for step in (*remedies, "see in nodes/NAME/log why")]
+    steps = completed([*remedies, "see in nodes/NAME/log why"], contents)
     paths = {path for step in steps for path in re.findall(r"\S*nodes\b[\w/*]*", step)}
     expected = {"nodes", "nodes/locust/log", *["nodes/app/log"] * bool(printed)}
     assert paths == {str(tmp_path / name) for name in expected}

@@ -1,7 +1,7 @@
 """Completes next steps with what a check does not know: the way of running, a log's path, and where calls wait."""
 
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -35,9 +35,14 @@ _FOLDERS: Final = {GENERATOR_LOG: "locust", WORKER_LOG: "locust-worker"}
 _LOGS_NAMED: Final = 5
 
 
-def completed(step: str, contents: Contents, details: str = WITH_OPTION) -> str:
-    """Return a step that can be followed as it is written, in the way of running that made the run."""
-    own, findings = OwnWords(_names_in(contents)), _findings_with(step, contents)
+def completed(steps: Iterable[str], contents: Contents, details: str = WITH_OPTION) -> list[str]:
+    """Return steps that can be followed as they are written, in the way of running that made the run."""
+    own = OwnWords(_names_in(contents))
+    return [_completed_step(step, contents, details, own) for step in steps]
+
+
+def _completed_step(step: str, contents: Contents, details: str, own: OwnWords) -> str:
+    findings = _findings_with(step, contents)
     servers = servers_of_findings(findings, contents) or []
     concerned = _concerned(findings, servers, contents)
     step = with_slowest(_following_from_waiting(step, contents, own), contents)

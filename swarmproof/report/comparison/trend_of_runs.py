@@ -10,7 +10,7 @@ from swarmproof.report.causes.slowest import slowest_records
 from swarmproof.report.causes.split import split_of
 from swarmproof.report.changes.table import ChangeTable
 from swarmproof.report.comparison.comparing import plan_name, recovery_of
-from swarmproof.report.comparison.name_trends import NameTrend, axis_label, comparable, in_order, name_trends
+from swarmproof.report.comparison.name_trends import NameTrend, axis_label, in_order, name_trends
 from swarmproof.report.contents import Contents, start_time
 from swarmproof.report.elections.measuring import Election
 from swarmproof.report.numbers import duration, rate, utc_time
@@ -108,14 +108,15 @@ _FIGURES: Final[Sequence[tuple[str, str, Callable[[float], str]]]] = (
 )
 
 
-def in_trend_order(runs: Sequence[Contents]) -> list[Contents]:
-    """Runs without a start time stand first, in the order in which they were named."""
+def in_trend_order(runs: Sequence[Contents]) -> tuple[list[Contents], str]:
+    """Return the runs and `Trend.label`. Those without a start time stand first, in the order given."""
     runs = sorted(runs, key=lambda run: start_time(run) or 0.0)
-    return in_order(runs, axis_label([run.info.labels for run in runs]))
+    label = axis_label([run.info.labels for run in runs])
+    return in_order(runs, label), label
 
 
-def trend_of(runs: Sequence[Contents], *, with_changes: bool = False) -> Trend:
-    """`runs` are `in_trend_order`."""
+def trend_of(runs: Sequence[Contents], label: str, alike: list[int], *, with_changes: bool = False) -> Trend:
+    """`runs` and `label` come from `in_trend_order`. `alike` are the places of the `comparable` runs."""
     rows = [
         replace(
             row_of(one),
@@ -129,10 +130,10 @@ def trend_of(runs: Sequence[Contents], *, with_changes: bool = False) -> Trend:
         for one in runs
     ]
     has_one_plan = len({row.plan for row in rows}) == 1
-    compared = comparable(runs)[0] if has_one_plan else []
+    compared = alike if has_one_plan else []
     names = name_trends(runs, compared)
     sentences = _ranges(rows, has_drift=any(name.drift for name in names)) if has_one_plan else []
-    return Trend(rows, sentences, axis_label([run.info.labels for run in runs]), names, compared)
+    return Trend(rows, sentences, label, names, compared)
 
 
 def row_of(contents: Contents) -> RunRow:

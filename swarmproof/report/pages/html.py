@@ -112,7 +112,8 @@ def _without_plotly(contents: Contents) -> str:
     data["users"] = user_series(contents, zero_of(contents))
     metric_columns, metric_rows = metric_table(contents.latency.metrics.all())
     remarks = [remark for remark in summary.remarks if remark.label in _REMARKS][:_MOST_REMARKS]
-    notes, percentiles = _notes(contents), first_percentiles(contents)
+    grid = grid_of(contents.changes) if has_faults else whole_run_grid(contents.latency, contents.changes)
+    notes, percentiles = _notes(contents), first_percentiles(contents, grid)
     lacks_names = has_faults and percentiles and percentiles.is_by_protocol
     command = reproduction(contents)
     return render(
@@ -142,7 +143,7 @@ def _without_plotly(contents: Contents) -> str:
         services_section=services_section(contents),
         hop_section=hops.html,
         account=account_tables(contents),
-        changes=grid_of(contents.changes) if has_faults else whole_run_grid(contents.latency, contents.changes),
+        changes=grid,
         queries=queries,
         response_times=times_table(contents.latency, names_with_total(contents.latency) if lacks_names else []),
         lateness=lateness_text(contents.latency),

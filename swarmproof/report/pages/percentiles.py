@@ -13,7 +13,7 @@ from swarmproof.records.measurements.histogram import merge, supports
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.latency_pages import outcomes_of
 from swarmproof.records.measurements.roles import Role
-from swarmproof.report.changes.cells import TAGS, Line, grid_of, time_text
+from swarmproof.report.changes.cells import TAGS, Grid, Line, time_text
 from swarmproof.report.changes.subjects import Kind
 from swarmproof.report.contents import Contents
 from swarmproof.report.elections.measuring import Election
@@ -37,10 +37,13 @@ class Percentiles(NamedTuple):
     is_by_protocol: bool
 
 
-def first_percentiles(contents: Contents) -> Percentiles | None:
-    """Return the figures of the whole run by protocol, or else by name with the largest change first."""
+def first_percentiles(contents: Contents, grid: Grid) -> Percentiles | None:
+    """Return the figures of the whole run by protocol, or else by name with the largest change first.
+
+    `grid` is the page's table of changes, which counts only if the run has faults.
+    """
     store, has_faults = contents.latency, contents.changes.has_faults
-    operations, lines = set(store.operations()), grid_of(contents.changes).lines if has_faults else []
+    operations, lines = set(store.operations()), grid.lines if has_faults else []
     changes = {line.name: line for line in lines if line.tag != TAGS[Kind.TASK]}
     ranked = (row.name for row in contents.changes.rows if row.kind is not Kind.TASK and row.name in operations)
     names = list(dict.fromkeys([*ranked, *store.operations()]))

@@ -71,7 +71,8 @@ def overload_remarks(contents: Contents) -> list[Remark]:
     """Return the line `overload` and its next step, for a test without a verdict."""
     if not (text := overload_line(contents)):
         return []
-    return [Remark("overload", text), Remark("next", redact(completed(overload_advice(contents), contents)))]
+    (step,) = completed([overload_advice(contents)], contents)
+    return [Remark("overload", text), Remark("next", redact(step))]
 
 
 def _remark_lines(remarks: Sequence[Remark]) -> list[Line]:

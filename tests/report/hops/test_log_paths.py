@@ -33,4 +33,4 @@ def test_only_a_step_about_the_waiting_leads_to_that_service(tmp_path, hops, kin
         (tmp_path / "nodes" / name / "log").write_text("started")
     findings = [Finding.of(LASTING_SLOWDOWN, INVALID, "slow", "wait"), Finding.of(kind, INVALID, "bad", STEP)]
     contents.use_verdict(Verdict([as_check(Assessment("liveness", findings))]))
-    assert completed(STEP, contents) == f"see in {tmp_path}/nodes/{folder}/log"
+    assert completed([STEP], contents) == [f"see in {tmp_path}/nodes/{folder}/log"]

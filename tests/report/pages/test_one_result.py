@@ -9,6 +9,7 @@ import pytest
 from swarmproof.commands.runs import report_runs
 from swarmproof.core.details import DETAILS_VARIABLE, FURTHER_DOWN
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.report.changes.cells import grid_of
 from swarmproof.report.contents import read_contents
 from swarmproof.report.markdown import run_markdown
 from swarmproof.report.numbers import count, duration, rate
@@ -86,7 +87,7 @@ def test_all_four_outputs_have_the_same_total_and_election(main, capsys, monkeyp
 
 
 def test_the_protocols_of_the_main_job_add_up_their_names(main):
-    table, store = first_percentiles(main), main.latency
+    table, store = first_percentiles(main, grid_of(main.changes)), main.latency
     election, *rows = (dict(zip(table.columns, row, strict=True)) for row in table.rows)
     assert (election["protocol"], election["count"], election["max"]) == ("election at 5.3 s", "27", "443 ms")
     assert {row["protocol"]: row["count"] for row in rows} == {

@@ -164,7 +164,7 @@ def test_advice_is_completed_around_a_name(tmp_path, text):
     def advice(name: str) -> str:
         contents = read_contents(RunDirectory(tmp_path))
         contents.facts = {"load": {"errors": [{"type": "GET", "operation": name}]}, "invocation": PYTHON}
-        return completed(f"for GET {name}, use --workers 2 or `swarmproof check` (--details)", contents, "(below)")
+        return completed([f"for GET {name}, use --workers 2 or `swarmproof check` (--details)"], contents, "(below)")[0]
 
     found = advice(name_with(text))
     assert found.replace(name_with(text), "a") == advice("a")

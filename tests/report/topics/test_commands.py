@@ -67,7 +67,7 @@ def test_the_command_that_repeats_a_run(tmp_path, facts, command):
     ],
 )
 def test_advice_on_a_key_says_how_to_get_a_plan_if_the_run_had_none(tmp_path, facts, commands):
-    step = completed("set recovery_within_s = 13 under [evidence]", contents_of(tmp_path, facts))
+    (step,) = completed(["set recovery_within_s = 13 under [evidence]"], contents_of(tmp_path, facts))
     assert re.findall("`(.*?)`", step.replace(str(tmp_path), "DIR")) == commands
 
 

@@ -113,9 +113,10 @@ class _Series:
 
 
 def result_of_trend(runs: Sequence[Contents], *, with_changes: bool = False) -> TrendResult:
-    runs = in_trend_order(runs)
-    trend = trend_of(runs, with_changes=with_changes)
-    series, settings = _Series(trend), comparable(runs)[1]
+    runs, label = in_trend_order(runs)
+    alike, settings = comparable(runs)
+    trend = trend_of(runs, label, alike, with_changes=with_changes)
+    series = _Series(trend)
     timed = [one for one in trend.names if sum(map(bool, one.counts)) > 1]
     longest = _longest_response(trend, runs, series.measured)
     by_name = [[*series.of_name(one), *(shift for shift in longest if shift.name == one.name)] for one in timed]
