@@ -150,9 +150,16 @@ def _intervals_note(store: LatencyStore, shown: Iterable[str]) -> list[str]:
     ]
 
 
-def aligned(rows: Sequence[Sequence[str]], *, fits_cells: bool = False) -> list[str]:
-    """Names at the left and figures at the right of their columns, which `fits_cells` widens as needed."""
-    widths = [max(_CELL - 1, *map(len, column)) if fits_cells else _CELL - 1 for column in zip(*rows, strict=True)][1:]
-    width = max(len(row[0]) for row in rows)
-    # A number that fills its cell still keeps a space before it.
-    return [row[0].ljust(width) + "".join(map(" {:>{}}".format, row[1:], widths)) for row in rows]
+def aligned(
+    rows: Sequence[Sequence[str]],
+    *,
+    fits_cells: bool = False,
+    left: Collection[int] = (0,),
+    least_width: int = _CELL - 1,
+    gap: str = " ",
+) -> list[str]:
+    """The columns in `left` begin at the left. The first fits its names, and `fits_cells` also widens the others."""
+    first, *others = (max(map(len, column)) for column in zip(*rows, strict=True))
+    widths = [first, *(max(least_width, width) if fits_cells else least_width for width in others)]
+    form = gap.join(f"{{:{'<' if place in left else '>'}{width}}}" for place, width in enumerate(widths))
+    return [form.format(*row) for row in rows]

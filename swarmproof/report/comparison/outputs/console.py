@@ -20,9 +20,10 @@ from swarmproof.report.comparison.result.of_pair import PairResult
 from swarmproof.report.comparison.result.of_trend import TrendResult
 from swarmproof.report.comparison.result.opening import MOST_LINES, Opening
 from swarmproof.report.numbers import utc_time
+from swarmproof.report.text.closing import WIDTH
 from swarmproof.report.text.lines import labelled
+from swarmproof.report.topics.table import aligned
 
-_CONSOLE_WIDTH: Final = 120
 #: The table of medians has as many runs as leave this much room for the names.
 _NAME_WIDTH: Final = 24
 
@@ -44,7 +45,7 @@ def comparison_lines(result: PairResult) -> list[str]:
 def trend_lines(result: TrendResult) -> list[str]:
     trend = result.trend
     column = max(len("999.99 s"), *map(len, trend.ticks())) + 2
-    last_runs = max(2, (_CONSOLE_WIDTH - _NAME_WIDTH) // column)
+    last_runs = max(2, (WIDTH - _NAME_WIDTH) // column)
     lines = [*_table_lines(names_table(result, last_runs)), *_table_lines(runs_table(trend))]
     notes = [*_labelled("note", trend.sentences), *_notes(trend.notes())]
     return [*_opening_lines(result.opening), *lines, *([""] if notes else []), *notes]
@@ -65,18 +66,18 @@ def _labelled(label: str, texts: Iterable[str]) -> list[str]:
 def wrapped_lines(label: str, text: str) -> list[str]:
     head = labelled(label, "")
     return textwrap.wrap(
-        redact(text), _CONSOLE_WIDTH, initial_indent=head, subsequent_indent=" " * len(head), break_on_hyphens=False
+        redact(text), WIDTH, initial_indent=head, subsequent_indent=" " * len(head), break_on_hyphens=False
     )
 
 
 def gate_lines(outcome: Outcome, *, with_passed: bool) -> list[str]:
     """The outcome of a limit, in one line if it fits and otherwise by clause. `with_passed` adds the closest names."""
     head = labelled("fail-if", f"{outcome.label:<7} ")
-    clauses = [text] if len(head + (text := redact(outcome.text))) <= _CONSOLE_WIDTH else text.split("; ")
+    clauses = [text] if len(head + (text := redact(outcome.text))) <= WIDTH else text.split("; ")
     passed = [one for one in outcome.worst_names() if with_passed and one.outcome == KEPT]
     clauses += [redact(f"passed: {one.name} {one.text}") for one in passed[:MOST_LINES]]
     clauses += [and_more(len(passed) - MOST_LINES, before="passed: ")]
-    wrapper = textwrap.TextWrapper(_CONSOLE_WIDTH - len(head), subsequent_indent="  ", break_on_hyphens=False)
+    wrapper = textwrap.TextWrapper(WIDTH - len(head), subsequent_indent="  ", break_on_hyphens=False)
     # A paired change stays on one line with its interval.
     clauses = [one if len(one) <= wrapper.width else one.replace("), paired ", "),\n  paired ") for one in clauses]
     first, *rest = (line for clause in clauses for part in clause.split("\n") for line in wrapper.wrap(part))
@@ -98,24 +99,17 @@ def _table_lines(whole: Table) -> list[str]:
     table = whole.shortened()
     if not table.rows:
         return []
+
+    def lines_of(rows: Iterable[Sequence[str]]) -> list[str]:
+        padded = aligned([table.head, *rows], fits_cells=True, left=table.left, least_width=0, gap="  ")
+        return [line.rstrip() for line in padded]
+
     names = [row[0] * (not place) for subject in table.subjects() for place, row in enumerate(subject)]
-    unnamed = _aligned([table.head, *(["", *row[1:]] for row in table.rows)], table.left)
-    room = len(table.head[0]) + max(0, _CONSOLE_WIDTH - max(map(len, unnamed)))
+    unnamed = lines_of(["", *row[1:]] for row in table.rows)
+    room = len(table.head[0]) + max(0, WIDTH - max(map(len, unnamed)))
     named = [[name * (len(name) <= room), *row[1:]] for name, row in zip(names, table.rows, strict=True)]
-    head, *rows = _aligned([table.head, *named], table.left)
+    head, *rows = lines_of(named)
     lines = ["", head]
     for name, line in zip(names, rows, strict=True):
-        lines += [*textwrap.wrap(redact(name), _CONSOLE_WIDTH), line] if len(name) > room else [line]
+        lines += [*textwrap.wrap(redact(name), WIDTH), line] if len(name) > room else [line]
     return [*lines, table.more] if table.more else lines
-
-
-def _aligned(rows: Sequence[Sequence[str]], left: tuple[int, ...]) -> list[str]:
-    """Columns are two spaces apart; those in `left` begin at the left."""
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    return [
-        "  ".join(
-            cell.ljust(width) if place in left else cell.rjust(width)
-            for place, (cell, width) in enumerate(zip(row, widths, strict=True))
-        ).rstrip()
-        for row in rows
-    ]
