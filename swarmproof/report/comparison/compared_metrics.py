@@ -14,7 +14,7 @@ _OF_NUMBERS: Final = ("mean", "p5", "p50", "p95")
 
 @dataclass(slots=True)
 class Figure:
-    """Times are in seconds; the other fields are those of `Estimate.row`."""
+    """Times are in seconds; the other fields are those of `Ratios`."""
 
     name: str
     a: float | None
@@ -59,7 +59,7 @@ def compared_metrics(runs: Estimator) -> tuple[list[MetricPair], list[str]]:
         for statistic in map(statistic_named, _OF_TIMES if info.is_time else _OF_NUMBERS):
             # As for an upper limit: a group whose slow blocks now fail has not become faster.
             found = runs.of_metric(statistic, (info.name, info.name), is_upper_limit=True)
-            figures.append(Figure(statistic.name, found.base, found.run, *found.row()))
+            figures.append(Figure(statistic.name, found.base, found.run, *found.ratios()))
         counts, failed = [ours.complete.count, theirs.complete.count], [ours.failed, theirs.failed]
         pairs.append(MetricPair(info.name, label(info), info.is_time, info.name in brief, counts, failed, figures))
     for side, store, opposite in (("A", a, b), ("B", b, a)):

@@ -48,7 +48,7 @@ class Difference:
 
 @dataclass(slots=True)
 class Percentile:
-    """In microseconds; the other fields are those of `Estimate.row`."""
+    """In microseconds; the other fields are those of `Ratios`."""
 
     name: str
     a_us: float
@@ -261,7 +261,7 @@ def _pair(runs: Estimator, name: str | None) -> OperationPair:
     for label, percent in PERCENTILES.items():
         first, second = before.percentile_us(percent), after.percentile_us(percent)
         found = runs.of_requests(statistic_named(label), (name, name))
-        pair.percentiles.append(Percentile(label, first, second, *found.row()))
+        pair.percentiles.append(Percentile(label, first, second, *found.ratios()))
     return pair
 
 

@@ -55,6 +55,18 @@ type _Reader = Callable[[Stretch | None, float], _Samples]
 type _Times = Callable[[int | None, int | None], Histogram]
 
 
+class Ratios(NamedTuple):
+    """An estimate for a table. Each figure is run / base, or None if it is unknown or infinite."""
+
+    ratio: float | None
+    says: str
+    #: The ends of the interval.
+    low: float | None = None
+    high: float | None = None
+    #: Within the same periods.
+    paired: float | None = None
+
+
 @dataclass(frozen=True, slots=True)
 class Estimate:
     """A figure in both whole runs. `interval` is None if they have too few samples or observations to be judged."""
@@ -73,17 +85,17 @@ class Estimate:
             return TOO_FEW
         return HIGHER if self.interval.low > 0 else LOWER if self.interval.high < 0 else WITHIN
 
-    def row(self) -> tuple[float | None, str, float | None, float | None, float | None]:
-        """Return run / base, `says`, the ends of the interval, and the paired ratio. A ratio needs a positive base."""
+    def ratios(self) -> Ratios:
+        """A ratio needs a positive base."""
         if self.base is None or self.run is None or self.base <= 0:
-            return None, self.says, None, None, None
+            return Ratios(None, self.says)
         if self.interval is None:
-            return round(self.run / self.base, 4), self.says, None, None, None
+            return Ratios(round(self.run / self.base, 4), self.says)
         ratio, low, high, paired = (
             round(1 + change, 4) if change is not None and math.isfinite(change) else None
             for change in (self.interval.change, self.interval.low, self.interval.high, self.interval.paired)
         )
-        return ratio, self.says, low, high, paired
+        return Ratios(ratio, self.says, low, high, paired)
 
 
 @dataclass(slots=True)

@@ -124,8 +124,8 @@ def _shifts(pair: OperationPair, noise: str) -> list[Shift]:
 def _rate_change(runs: Estimator, noise: str, least: float) -> Iterator[tuple[Shift, Line]]:
     found = runs.of_requests(statistic_named("rate"), (None, None))
     if found.base and found.run:
-        _, says, low, high, _ = found.row()
-        words = with_ends(noise_words(says, noise), low, high, None)
+        says, ratios = found.says, found.ratios()
+        words = with_ends(noise_words(says, noise), ratios.low, ratios.high, None)
         shift = Shift(ALL_REQUESTS, "the rate", Unit.PER_SECOND, found.base, found.run, says, words)
         if shift.is_clear(least):
             yield shift, Line("rate", shift.text, Tone.BAD if says == LOWER else Tone.NEUTRAL, f"a {says} rate")
