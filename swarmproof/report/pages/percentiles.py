@@ -5,14 +5,13 @@ Any other run has only one table of requests, which is that of `topics/whole_run
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from http import HTTPMethod
 from typing import Final, NamedTuple
 
 from swarmproof.records.breakdown.figures import Figures
 from swarmproof.records.measurements.histogram import merge, supports
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.latency_pages import outcomes_of
-from swarmproof.records.measurements.roles import Role
+from swarmproof.records.measurements.roles import Role, is_http
 from swarmproof.report.changes.cells import TAGS, Grid, Line, time_text
 from swarmproof.report.changes.subjects import Kind
 from swarmproof.report.contents import Contents
@@ -74,9 +73,8 @@ def first_percentiles(contents: Contents, grid: Grid) -> Percentiles | None:
 
 
 def _protocol_of(name: str) -> str:
-    """A name begins with Locust's request type, which for HTTP is the method."""
-    kind = name.partition(" ")[0]
-    return "HTTP" if kind in HTTPMethod.__members__ else kind
+    """The records have Locust's request type only as the start of a name. For HTTP it is the method."""
+    return "HTTP" if is_http(name) else name.partition(" ")[0]
 
 
 def _by_protocol(store: LatencyStore, names: Sequence[str]) -> dict[str, list[str]]:
