@@ -14,15 +14,13 @@ from swarmproof.judge.checks.observations import failures_of
 from swarmproof.judge.kinds import DROPPED_CONNECTION, FAILED_REQUESTS, OUTAGE
 from swarmproof.judge.kinds.table import kind_of_observation
 from swarmproof.judge.limit_language.limits import BEFORE, DURING, Limit, stored_limits
-from swarmproof.judge.limit_language.selectors import covered_requests
 from swarmproof.judge.outages.reconnects import is_overloaded
 from swarmproof.judge.questions import DATA
 from swarmproof.judge.wording import mark_outage
 from swarmproof.records.loads.resolution import ends_before
-from swarmproof.report.changes.detection import Change, Measure
+from swarmproof.report.changes.detection import Measure
 from swarmproof.report.changes.sentences import most_slowed, slowdown_text
 from swarmproof.report.changes.subjects import Kind
-from swarmproof.report.changes.table import Row
 from swarmproof.report.contents import Contents
 from swarmproof.report.ledgers import backlogs_of
 from swarmproof.report.numbers import some
@@ -118,14 +116,15 @@ def _for_accepted_failures(contents: Contents) -> str:
 
 
 def _for_slowdown(contents: Contents) -> str:
-    """Point to the request that slowed most; "" if none did."""
+    """Point to the request that slowed most; "" if none did, or if it waited in an outage that a limit accepts."""
     if not injected(contents) or not (slowed := most_slowed(contents.changes)):
         return ""
     row, change = slowed
     text, before = slowdown_text(row, change), row.phases[BEFORE]
     limits = (limit for limit in stored_limits(contents.info.all_thresholds) if isinstance(limit, Limit))
-    if any(_covers(limit, row, change, contents) for limit in limits):
-        return f"no limit was missed, although {text}"
+    is_in_outage = change.phase == DURING and recovery_time(contents).after_s
+    if is_in_outage and any(limit.statistic.is_of_outages for limit in limits):
+        return ""
     metric, usual_us = ("p50", before.p50_us) if change.measure is Measure.MEDIAN else ("max", before.max_us)
     later = row.phases[change.phase]
     later_us = later.p50_us if change.measure is Measure.MEDIAN else later.max_us
@@ -134,13 +133,6 @@ def _for_slowdown(contents: Contents) -> str:
     name = "" if row.kind is Kind.COMBINED else f"{{{row.name}}}"
     threshold = system.quote(f"{metric}{name} {change.phase} faults < {limit_ms:.10g}ms")
     return f"{text}; to fail on that, add --threshold {threshold}"
-
-
-def _covers(limit: Limit, row: Row, change: Change, contents: Contents) -> bool:
-    if limit.statistic.is_of_outages:  # requests that wait for the end of an outage
-        return bool(recovery_time(contents).after_s) and change.phase == DURING
-    is_named = not covered_requests(contents.latency, [limit.operation]).isdisjoint([None, row.name])
-    return limit.accepts_times and limit.phase in (None, change.phase) and is_named
 
 
 def _unasked(contents: Contents, decision: Decision) -> Iterator[str]:

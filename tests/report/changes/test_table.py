@@ -14,6 +14,7 @@ from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.history import read_history
 from swarmproof.records.measurements.latency import FAILED, NO_RESPONSE, OK, LatencyRecorder
 from swarmproof.records.service.interruptions import Interruption, InterruptionEnd, InterruptionKind
+from swarmproof.report.advice.suggestions import NOTHING_TO_FIX
 from swarmproof.report.changes.cells import grid_of
 from swarmproof.report.changes.detection import Measure
 from swarmproof.report.changes.sentences import changes_text, most_slowed
@@ -59,10 +60,17 @@ def test_the_advised_limit_is_missed_only_with_the_slowdown():
         assert thresholds.evaluate(case, left, f"< {right}")[1] is holds
 
 
-@pytest.mark.parametrize(("limit", "covers"), [("p99", True), ("p99{GET sync}", False), ("p99 after faults", False)])
-def test_the_next_step_names_a_slowdown_within_the_limits(limit, covers):
-    step = summary_of(chat(thresholds={limit: "< 10s"})).next_steps[0]
-    assert ("PUT send" in step, "--threshold" in step) == (True, not covers)
+@pytest.mark.parametrize("limit", ["p99", "p99{GET sync}", "p99 after faults", "recovery"])
+def test_a_slowdown_within_the_limits_gets_the_same_advice(limit):
+    (step,) = summary_of(chat(thresholds={limit: "< 10s"})).next_steps
+    assert "PUT send" in step
+    assert step == summary_of(chat()).next_steps[0]
+
+
+def test_a_wait_in_an_accepted_outage_needs_no_step():
+    contents = chat(thresholds={"recovery": "< 10s"})
+    contents.faults[0].figures["recovery_s"] = 5.7
+    assert summary_of(contents).next_steps[0].startswith(NOTHING_TO_FIX)
 
 
 @pytest.mark.further(keep=1)
