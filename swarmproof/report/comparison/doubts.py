@@ -26,17 +26,13 @@ from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.metric_store import MetricInfo
 from swarmproof.records.measurements.refused_calls import UNNAMED
 from swarmproof.report.changes.detection import SURE_Z
+from swarmproof.report.comparison.busy_machine import added_by_machine_s
 from swarmproof.report.comparison.change import FAILED, KEPT, Change, Outcome
 from swarmproof.report.comparison.diverted_runs import changed_ends_text, redirects_text
 from swarmproof.report.comparison.each_name import fails_more
 from swarmproof.report.comparison.figures import counted_outcomes, share_noise
 from swarmproof.report.comparison.selected_runs import Selected, as_limit, has_doubtful_samples, selected
-from swarmproof.report.comparison.stalled_runs import (
-    LATENESS_ERROR,
-    added_by_machine_s,
-    figure_without_stalls,
-    lateness_in,
-)
+from swarmproof.report.comparison.stalled_runs import LATENESS_ERROR, figure_without_stalls, lateness_in
 from swarmproof.report.comparison.waiting_runs import folded_names_text, open_waits_text, untimed_calls_text
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import some
