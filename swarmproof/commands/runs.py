@@ -6,13 +6,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from swarmproof.records.exports import write_exports
-from swarmproof.records.run_directory import (
-    LOST_WRITES_CSV,
-    RUN_JSON,
-    RunDirectory,
-    RunDirectoryError,
-    write_atomically,
-)
+from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError, write_atomically
 from swarmproof.records.storage.replacing import replacing, write_output
 from swarmproof.report import print_report
 from swarmproof.report.comparison.change import read_change
@@ -48,7 +42,6 @@ def report_runs(
                 draft_missing_losses(contents, new)
                 draft_reports(contents, new)
         except OSError as error:
-            contents.has_loss_file = runs[0].file(LOST_WRITES_CSV).exists()
             raise RunDirectoryError(
                 f"cannot write the report into {runs[0].path}: {error.strerror}; copy the run to a writable directory"
             ) from error

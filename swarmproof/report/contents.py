@@ -110,8 +110,8 @@ class Contents:
     failure_examples: list[Example] = field(default_factory=list, init=False)
     #: None for a run that has recorded none.
     hops: HopRecord | None = field(default=None, init=False)
-    #: Whether the run has lost-writes.csv, or gets it together with these reports.
-    has_loss_file: bool = field(default=False, init=False)
+    #: Where the run's results are: its directory, and that of any drafts that are about to join them.
+    result_folders: list[RunDirectory] = field(default_factory=list)
     _result: tuple[str, Result] | None = field(default=None, init=False)
     _changes: ChangeTable | None = field(default=None, init=False)
     _breakdown: Breakdown | None = field(default=None, init=False)
@@ -127,6 +127,10 @@ class Contents:
     def stored(self) -> StoredVerdict:
         """verdict.json with typed fields; `verdict` is the same as a dictionary."""
         return StoredVerdict.from_json(self.verdict)
+
+    @property
+    def has_loss_file(self) -> bool:
+        return any(os.path.isfile(folder.file(LOST_WRITES_CSV)) for folder in self.result_folders)
 
     @property
     def loss_file(self) -> str:
@@ -298,10 +302,9 @@ def read_contents(
     """
     check_run_formats(run)
     run, info = open_salvaged(run)
-    contents = Contents(run, damage=run.damage)
+    contents = Contents(run, damage=run.damage, result_folders=[run])
     contents.failure_examples = read_examples(run)
     contents.hops = read_hops(run)
-    contents.has_loss_file = os.path.isfile(run.file(LOST_WRITES_CSV))
     contents.facts = _read_object(contents, RUN_JSON, "the run's configuration is unknown (no run.json)")
     if verdict is None:
         missing = f"the run has not been judged yet; run `swarmproof check {system.quote(str(run.path))}`"

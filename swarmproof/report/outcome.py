@@ -50,7 +50,7 @@ EXPORT_NAME = "history.jsonl"
 
 def draft_reports(contents: Contents, new: Replacement) -> None:
     """Write report.html and junit.xml. Errors: OSError."""
-    contents.has_loss_file |= new.drafts.file(LOST_WRITES_CSV).exists()
+    contents.result_folders.append(new.drafts)
     write_junit(new.drafts, contents)
     write_html(new.drafts, contents)
 
