@@ -2,8 +2,8 @@
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
-from itertools import accumulate
-from operator import itemgetter
+from itertools import accumulate, starmap
+from operator import attrgetter
 from typing import Any, Final
 
 from swarmproof.core.message import Message
@@ -75,9 +75,15 @@ class Losses:
     #: Additions to the Check's `not_checked`.
     not_checked: tuple[str, ...] = ()
     #: The lost writes, if the history shows which they are: (key or value, sent, acknowledged), in nanoseconds.
-    missing: list[tuple[Any, int, int] | LostWrite] = field(default_factory=list)
+    missing: list[tuple[Any, int, int]] = field(default_factory=list)
+    #: Further ones, from `add_missing`.
+    _described: list[LostWrite] = field(default_factory=list, init=False, repr=False)
     #: What `may_hide` has put into `undecided`, with its advice.
     _hidden: Message | None = field(default=None, init=False, repr=False, compare=False)
+
+    def add_missing(self, writes: Iterable[LostWrite]) -> None:
+        """Name lost writes of which more is known than `missing` can hold."""
+        self._described += writes
 
     def may_hide(self, losses: str, advice: str, *, is_foreign: bool = False) -> None:
         """Note that the writes were chosen so that no read could show these `losses`.
@@ -105,11 +111,11 @@ class Losses:
         if finding.effect != UNKNOWN:
             writes = replace(writes, lost=self.lost, duplicated=self.duplicated, is_lower_bound=self._bound)
             evidence |= {"lost_writes": self.lost, "duplicated_writes": self.duplicated, "lost_at_least": self._bound}
-        if self.lost and self.missing:
-            in_order = sorted(self.missing, key=itemgetter(2))
-            writes = replace(writes, listed=LostWriteList(LostWrite(*write) for write in in_order))
-        if self.lost and self.missing and start_ns is not None:
-            timed = (TimedWrite(write[0], write[1], write[2]) for write in self.missing)
+        named = [*self._described, *starmap(LostWrite, self.missing)] if self.lost else []
+        if named:
+            writes = replace(writes, listed=LostWriteList(sorted(named, key=attrgetter("acknowledged_ns"))))
+        if named and start_ns is not None:
+            timed = (TimedWrite(write.ref, write.sent_ns, write.acknowledged_ns) for write in named)
             writes = replace(writes, marks=marks("lost", timed, start_ns))
             evidence["marks"] = writes.marks
         left_out = (self.undecided,) if self.undecided and finding.effect == INVALID else ()

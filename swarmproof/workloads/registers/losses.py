@@ -61,11 +61,7 @@ def losses(events: Sequence[Event], initial: Any = None, start_ns: int | None = 
         register = _Register(key, versions, reads[key], initial)
         lost = register.lost()
         found.lost += len(lost)
-        for version in lost:
-            event = version.event
-            found.missing.append(
-                LostWrite(key, event.call_ns, end_ns(event), key, version.value, event.client, "write")
-            )
+        found.add_missing(_lost_write(key, version) for version in lost)
         if lost:
             first = next(iter(lost))
             examples.append((key, first, *lost[first]))
@@ -85,6 +81,12 @@ def losses(events: Sequence[Event], initial: Any = None, start_ns: int | None = 
         assessor = Assessor(NAME, events, list({event.what for event in events}), start_ns)
         found.example = _example(assessor, *min(examples, key=lambda one: one[1].event.call_ns))
     return found
+
+
+def _lost_write(key: Any, version: _Version) -> LostWrite:
+    """Unlike in `lost_event`, the event is a whole transaction, whose key and value are not those of the write."""
+    event = version.event
+    return LostWrite(key, event.call_ns, end_ns(event), key, version.value, event.client, "write")
 
 
 def _by_key(events: Iterable[Event]) -> tuple[dict[Any, list[_Version]], dict[Any, list[_Read]]]:
