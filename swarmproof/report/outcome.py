@@ -57,7 +57,7 @@ def draft_reports(contents: Contents, new: Replacement) -> None:
 
 def draft_missing_losses(contents: Contents, new: Replacement) -> None:
     """Write lost-writes.csv if a run with losses lacks it, as those up to 0.7.0 do. Errors: OSError."""
-    if contents.has_loss_file or not contents.stored.has_lost_writes:
+    if contents.has_loss_file or not contents.stored.may_name_lost_writes:
         return
     try:
         verdict = judge_run(RunDirectory(contents.run.path), LatencyLoader())

@@ -230,6 +230,8 @@ class OtherEvidence(JsonRecord):
     requests: Sequence[NameRecovery] = ()
     lost_writes: int = 0
     lost_at_least: bool = False
+    #: Whether the check could count its lost writes, but not say which they are.
+    lost_are_unnamed: bool = False
     acknowledged_writes: int | None = None
     duplicated_writes: int = 0
     recovery: RecoveryTime = RecoveryTime()
@@ -324,6 +326,12 @@ class StoredVerdict(JsonRecord):
     @property
     def has_lost_writes(self) -> bool:
         return bool(self.lost_writes)
+
+    @property
+    def may_name_lost_writes(self) -> bool:
+        """Whether a check with proven losses may have rows for lost-writes.csv."""
+        facts = (check.facts for check in self.checks if check.verdict == INVALID)
+        return any(one.lost_writes and not one.lost_are_unnamed for one in facts)
 
     @property
     def lost_writes(self) -> int:

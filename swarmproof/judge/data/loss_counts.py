@@ -114,6 +114,8 @@ class Losses:
         named = [*self._described, *starmap(LostWrite, self.missing)] if self.lost else []
         if named:
             writes = replace(writes, listed=LostWriteList(sorted(named, key=attrgetter("acknowledged_ns"))))
+        elif self.lost:
+            evidence["lost_are_unnamed"] = True
         if named and start_ns is not None:
             timed = (TimedWrite(write.ref, write.sent_ns, write.acknowledged_ns) for write in named)
             writes = replace(writes, marks=marks("lost", timed, start_ns))

@@ -20,6 +20,7 @@ from swarmproof.records.histories.ledgers import Reading
 from swarmproof.records.histories.lost_write_list import LostWrite, LostWriteList, write_lost_writes
 from swarmproof.records.histories.operations import INFO, OK
 from swarmproof.records.run_directory import LOST_WRITES_CSV, RUN_JSON, RunDirectory
+from swarmproof.report import outcome
 from swarmproof.report.conclusion import conclude
 from swarmproof.report.contents import read_contents
 from swarmproof.report.markdown import run_markdown
@@ -132,6 +133,20 @@ def test_each_workload_that_can_name_its_losses_lists_them(tmp_path, workload, w
     log.close()
     judge(run)
     assert rows_of(run, "ledger", "id", "value") == [(workload, "k", "2")]
+
+
+def test_report_does_not_check_a_run_again_whose_losses_have_no_names(tmp_path, monkeypatch):
+    run = RunDirectory(tmp_path)
+    run.prepare()
+    run.write_json(RUN_JSON, {})
+    log = EventLog(run.events_dir / "w.msgpack", "w")
+    log.complete(log.invoke(1, "counter", "add", "k", 1), OK, value=1)
+    log.complete(log.invoke(2, "counter", "read", "k", None, final=True), OK, value=0)
+    log.close()
+    assert judge(run).losses["lost"] == 1
+    monkeypatch.setattr(outcome, "judge_run", lambda *_: pytest.fail("it was checked again"))
+    report_runs([run.path], Printer(), html=None, as_json=False)
+    assert not run.file(LOST_WRITES_CSV).exists()
 
 
 def test_a_run_without_a_proven_loss_has_no_file(tmp_path, valid):
