@@ -109,9 +109,11 @@ def report(
         ask_for_details()
     run_dirs, printer = with_patterns_expanded(run_dirs), Printer()
     with progress_bar(run_dirs, printer):
-        report_runs(run_dirs, printer, html=html, as_json=as_json, markdown=markdown)
+        code = report_runs(run_dirs, printer, html=html, as_json=as_json, markdown=markdown)
         for path in run_dirs if exports else ():
             renew_exports(RunDirectory.open(path), printer)
+    if code:
+        raise typer.Exit(code)
 
 
 def export(

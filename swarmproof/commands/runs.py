@@ -5,6 +5,7 @@ import os
 from collections.abc import Sequence
 from pathlib import Path
 
+from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_VALID
 from swarmproof.records.exports import write_exports
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError, write_atomically
 from swarmproof.records.storage.replacing import replacing, write_output
@@ -26,8 +27,11 @@ TREND_HTML = "trend.html"
 
 def report_runs(
     paths: Sequence[Path], printer: Printer, *, html: Path | None, as_json: bool, markdown: Path | None = None
-) -> None:
-    """One run: its report again. Several: a table and a page of their trend. Errors: RunDirectoryError."""
+) -> int:
+    """One run: its report again. Several: a table and a page of their trend. Errors: RunDirectoryError.
+
+    Returns the exit code, which only an error of ours makes another than 0.
+    """
     runs = _open(paths)
     all_contents = [read_contents(run) for run in runs]
     is_report = len(runs) == 1 and html is None and not as_json
@@ -53,6 +57,7 @@ def report_runs(
         printer.write(json.dumps(trend.to_json(), indent=2) + "\n")
     else:
         _show_trend(trend, runs, printer, html)
+    return EXIT_HARNESS if any(contents.has_own_error for contents in all_contents) else EXIT_VALID
 
 
 def renew_exports(run: RunDirectory, printer: Printer) -> None:

@@ -49,6 +49,7 @@ from swarmproof.records.histories.lost_write_list import Origin, write_lost_writ
 from swarmproof.records.histories.operations import HistoryError, Operation
 from swarmproof.records.integrity.damage import open_salvaged
 from swarmproof.records.measurements.latency.loader import LatencyLoader
+from swarmproof.records.run.internal_errors import bug_text
 from swarmproof.records.run.load_kinds import INTERNAL_ERROR
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run.service_kinds import EXIT, FAILED_HARNESS
@@ -89,6 +90,7 @@ _OF_RUN: Final[tuple[Callable[[Case], Assessment | None], ...]] = (
     thresholds.assess,
 )
 CHECKS: Final = (*_OF_KEYS, *_OF_RUN)
+UNLISTED: Final = "the lost writes cannot be listed"
 
 
 def judge(
@@ -110,7 +112,8 @@ def judge(
     is_checkable = not why_uncheckable(claims, [checked.workload for checked in verdict.claimed])
     if write and limits is None and is_checkable:
         with replacing(run.path) as new:
-            draft_verdict(run, verdict, new)
+            if unlisted := draft_verdict(run, verdict, new):
+                logger.error("%s", unlisted)
         if new.kept:
             logger.warning("%s", new.kept.text)
         if claims and replaced_claims(run, verdict):
@@ -159,22 +162,34 @@ def write_verdict(run: RunDirectory, verdict: Verdict) -> None:
         run.write_json(COUNTEREXAMPLE_JSON, example)
 
 
-def draft_lost_writes(verdict: Verdict, new: Replacement) -> None:
-    """Write lost-writes.csv, if the checks can name a lost write. Errors: OSError, HistoryError."""
-    if lists := verdict.lost_write_lists:
-        write_lost_writes(new.drafts.file(LOST_WRITES_CSV), lists)
+def draft_lost_writes(verdict: Verdict, new: Replacement) -> str:
+    """Write lost-writes.csv, if the checks can name a lost write. Returns why that failed, or "". Errors: OSError."""
+    draft = new.drafts.file(LOST_WRITES_CSV)
+    try:
+        if lists := verdict.lost_write_lists:
+            write_lost_writes(draft, lists)
+    except OSError:
+        raise
+    except Exception as error:  # the verdict does not depend on the list
+        draft.unlink(missing_ok=True)
+        return f"{UNLISTED}: {error if isinstance(error, HistoryError) else bug_text(error, 'swarmproof')}"
+    return ""
 
 
-def draft_verdict(run: RunDirectory, verdict: Verdict, new: Replacement) -> None:
-    """Let `verdict` replace the stored one. If only `judged_in_s` differs, it takes that. Errors: OSError."""
+def draft_verdict(run: RunDirectory, verdict: Verdict, new: Replacement) -> str:
+    """Let `verdict` replace the stored one. If only `judged_in_s` differs, it takes that. Errors: OSError.
+
+    Returns why its lost writes could not be listed, or "".
+    """
     write_verdict(new.drafts, verdict)
-    draft_lost_writes(verdict, new)
+    unlisted = draft_lost_writes(verdict, new)
     new.outdated |= {COUNTEREXAMPLE_JSON, LOST_WRITES_CSV}
     with suppress(OSError, RunDirectoryError, LookupError, TypeError, ValueError):  # there is none, or it is damaged
         stored = run.read_json(VERDICT_JSON)
         if stored == new.drafts.read_json(VERDICT_JSON) | {"judged_in_s": stored["judged_in_s"]}:
             verdict.judged_in_s = float(stored["judged_in_s"])
             new.drafts.file(VERDICT_JSON).unlink()
+    return unlisted
 
 
 def check_history(

@@ -113,7 +113,7 @@ def judge_and_publish(
         problems.append(f"cannot check this run: {error}")
     else:
         with _noting_errors(problems, f"{LOST_WRITES_CSV} into {run.path}"):
-            _store_lost_writes(run, verdict)
+            _store_lost_writes(run, verdict, problems)
     unstored = _store(run, verdict, problems)
     problems += unstored
     contents = read_contents(run, verdict if unstored else None, loader=loader)
@@ -154,10 +154,11 @@ def _store(run: RunDirectory, verdict: Verdict | None, problems: Sequence[str]) 
     return failed
 
 
-def _store_lost_writes(run: RunDirectory, verdict: Verdict) -> None:
+def _store_lost_writes(run: RunDirectory, verdict: Verdict, problems: list[str]) -> None:
     if verdict.lost_write_lists:
         with replacing(run.path) as new:
-            draft_lost_writes(verdict, new)
+            if unlisted := draft_lost_writes(verdict, new):
+                problems.append(unlisted)
 
 
 def _write_reports(contents: Contents) -> list[str]:

@@ -107,6 +107,8 @@ class Contents:
     warnings: list[str] = field(default_factory=list, init=False)
     #: All response times, if `latency` leaves out a warm-up.
     with_warm_up: LatencyStore | None = field(default=None, init=False)
+    #: Whether an error of ours has cost the reports a part.
+    has_own_error: bool = field(default=False, init=False)
     failure_examples: list[Example] = field(default_factory=list, init=False)
     #: None for a run that has recorded none.
     hops: HopRecord | None = field(default=None, init=False)
@@ -122,6 +124,13 @@ class Contents:
         """Show this verdict in place of the stored one."""
         self.verdict = _redacted(VERDICT_JSON, verdict.to_json())
         self.counterexample = _redacted(COUNTEREXAMPLE_JSON, verdict.counterexample)
+
+    def add_own_error(self, sentence: str) -> None:
+        """The reports go on without the part that failed. The verdict stays, but the result is no pass."""
+        if sentence not in self.problems:
+            self.has_own_error = True
+            self.problems.append(sentence)
+            self.warnings.append(sentence)
 
     @property
     def stored(self) -> StoredVerdict:

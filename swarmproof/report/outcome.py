@@ -12,13 +12,12 @@ from swarmproof.judge import Verdict
 from swarmproof.judge.claims import why_uncheckable
 from swarmproof.judge.exports import write_export
 from swarmproof.judge.files import judge_file
-from swarmproof.judge.judging import draft_lost_writes, draft_verdict, judge_run, replaced_claims
+from swarmproof.judge.judging import UNLISTED, draft_lost_writes, draft_verdict, judge_run, replaced_claims
 from swarmproof.judge.rechecking.amended import recheck
 from swarmproof.records.histories.operations import HistoryError
 from swarmproof.records.measurements.latency.loader import LatencyLoader
 from swarmproof.records.run_directory import (
     JUNIT_XML,
-    LOST_WRITES_CSV,
     REPORT_HTML,
     VERDICT_JSON,
     RunDirectory,
@@ -62,24 +61,29 @@ def draft_missing_losses(contents: Contents, new: Replacement) -> None:
     try:
         verdict = judge_run(RunDirectory(contents.run.path), LatencyLoader())
         if StoredVerdict.from_json(verdict.to_json()).lost_writes == contents.stored.lost_writes:
-            draft_lost_writes(verdict, new)
+            if unlisted := draft_lost_writes(verdict, new):
+                contents.add_own_error(unlisted)
             return
         why = "the records now give another count than the stored verdict; `swarmproof check` renews both"
     except (HistoryError, RunDirectoryError) as error:
-        new.drafts.file(LOST_WRITES_CSV).unlink(missing_ok=True)
         why = str(error)
-    contents.notes.append(note := f"the lost writes cannot be listed: {why}")
+    contents.notes.append(note := f"{UNLISTED}: {why}")
     contents.warnings.append(note)
 
 
-def _replace_verdict(run: RunDirectory, verdict: Verdict, loader: LatencyLoader, *, with_reports: bool) -> Kept | None:
-    """Write verdict.json. With `with_reports`, a changed result also rebuilds the run's reports. Errors: OSError."""
+def _replace_verdict(
+    run: RunDirectory, verdict: Verdict, loader: LatencyLoader, *, with_reports: bool
+) -> tuple[Kept | None, str]:
+    """Write verdict.json. With `with_reports`, a changed result also rebuilds the run's reports. Errors: OSError.
+
+    Returns the earlier files, and why the lost writes could not be listed.
+    """
     with replacing(run.path) as new:
-        draft_verdict(run, verdict, new)
+        unlisted = draft_verdict(run, verdict, new)
         has_changed = new.drafts.file(VERDICT_JSON).exists() and _stored_outcome(new.drafts) != _stored_outcome(run)
         if with_reports and has_changed and any(run.file(name).exists() for name in (JUNIT_XML, REPORT_HTML)):
             draft_reports(read_contents(run, verdict, loader=loader), new)
-    return new.kept
+    return new.kept, unlisted
 
 
 def _stored_outcome(run: RunDirectory) -> object:
@@ -110,6 +114,7 @@ def check_path(
     """
     warnings: list[str] = []
     amended = kept = None
+    unlisted = ""
     if path.is_dir():
         if given := [flag for flag, value in (("--model", model), ("--initial", initial)) if value is not None]:
             raise RunDirectoryError(
@@ -124,7 +129,8 @@ def check_path(
         # The reports stay, so that a weaker claim cannot hide a violation from a CI job that collects them.
         has_other_claim = bool(claims and replaced_claims(run, verdict))
         try:
-            kept = _replace_verdict(run, verdict, loader, with_reports=not has_other_claim) if store else None
+            if store:
+                kept, unlisted = _replace_verdict(run, verdict, loader, with_reports=not has_other_claim)
         except OSError as error:
             warnings = [cannot_write(f"{VERDICT_JSON} into {run.path}", error)]
         if store and has_other_claim and not warnings and not as_json:
@@ -146,7 +152,7 @@ def check_path(
         )
         _show(verdict, contents, printer, with_report=path.is_dir() and not (claims or amended))
         warnings += [kept.text] if kept else []
-    for sentence in warnings:
+    for sentence in filter(None, [*warnings, unlisted]):
         printer.warn(sentence)
     return verdict.exit_code
 

@@ -55,26 +55,35 @@ class Origin(NamedTuple):
 
 
 class LostWriteList:
-    """All but its last batch is in a temporary file, whose errors are raised as HistoryError."""
+    """All but its last batch is in a temporary file.
+
+    An error while it is filled must not cost the check its result. It is raised when the list is read.
+    """
 
     def __init__(self, writes: Iterable[LostWrite] = (), origin: Origin | None = None) -> None:
         self.origin = origin or Origin()
         self._batches: Spool[list[LostWrite]] = Spool()
         self._last: list[LostWrite] = []
+        self._error: Exception | None = None
         self.extend(writes)
 
     def extend(self, writes: Iterable[LostWrite]) -> None:
-        for write in writes:
-            if not self._last or len(self._last) == _BATCH:
-                self._last = []
-                self._batches.append(self._last)
-            self._last.append(write)
+        try:
+            for write in writes:
+                if not self._last or len(self._last) == _BATCH:
+                    self._last = []
+                    self._batches.append(self._last)
+                self._last.append(write)
+        except Exception as error:
+            self._error = self._error or error
 
     def __bool__(self) -> bool:
-        return bool(self._last)
+        return bool(self._last or self._error)
 
     def __iter__(self) -> Iterator[LostWrite]:
-        return chain.from_iterable(self._batches)
+        if self._error:
+            raise self._error
+        yield from chain.from_iterable(self._batches)
 
     def __reduce__(self) -> tuple[type[Self], tuple[list[LostWrite], Origin]]:
         """A `Verdict` can be copied and pickled, which an open file cannot."""

@@ -30,6 +30,11 @@ class InternalError(NamedTuple):
         return Observation(kind, self.line, self.text, next_step=self.remedy)
 
 
+def bug_text(error: BaseException, part: str) -> str:
+    """Return the sentence for an unexpected exception in this part of swarmproof. Its message might quote a reply."""
+    return f"{part} raised {type(error).__name__} at {line_of(error)}; report it as a bug"
+
+
 def message_of(error: BaseException) -> str:
     """Return the text of any exception, in a form that can be stored. Its `__str__` may be the script's."""
     try:

@@ -32,7 +32,7 @@ from swarmproof.records.measurements.evidence import BLOCKED_AFTER_S
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.faults import FaultRecord
-from swarmproof.records.run.internal_errors import line_of
+from swarmproof.records.run.internal_errors import bug_text
 from swarmproof.records.run.resources import ResourceReader
 from swarmproof.records.run.traffic import LOAD, UNIDENTIFIED
 from swarmproof.records.store_activity import DISK, LOCK, RUNNING, WAL, StoreActivity
@@ -91,7 +91,7 @@ def waiting_or_problem(find: Callable[[], WaitingPlace | None]) -> WaitingPlace 
     try:
         return find()
     except Exception as error:
-        return WaitingPlace(problem=f"swarmproof raised {type(error).__name__} at {line_of(error)}; report it as a bug")
+        return WaitingPlace(problem=bug_text(error, "swarmproof"))
 
 
 def _first_waiting(contents: Contents) -> WaitingPlace | None:

@@ -12,7 +12,9 @@ import pytest
 from flask import Flask
 
 from swarmproof.commands.runs import report_runs
+from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID
 from swarmproof.judge import judge
+from swarmproof.judge.checks.consistency import durability
 from swarmproof.records.histories import lost_write_list
 from swarmproof.records.histories.entry_values import values_of
 from swarmproof.records.histories.events import EventLog
@@ -27,6 +29,7 @@ from swarmproof.report.markdown import run_markdown
 from swarmproof.report.outcome import check_path
 from swarmproof.report.text.printer import Printer
 from swarmproof.web.report_page import lost_writes_response
+from swarmproof.workloads.ledger.checking import evidence
 from tests.judge.synthetic import simulate, write_run
 from tests.report.made import render_html
 from tests.stored.releases import WITH_FIGURES
@@ -92,13 +95,19 @@ def test_edits_deletions_and_the_edits_of_a_lost_entry_have_their_values_and_use
     assert creator not in editors
 
 
-def test_the_lost_append_of_a_store_has_its_key_value_and_client(tmp_path):
+def store_with_a_loss(path):
+    """Return the run and its lost append."""
     history = simulate(4, seconds=2.0, kills_s=(), unknown=0, start_ns=time.monotonic_ns())
     lost = [op for op in history if op.op == "append"][-1]
     for op in history:
         if op.op == "get" and op.key == lost.key and op.out:
             op.out = op.out.replace(lost.value, "") or None
-    judge(run := write_run(tmp_path, history))
+    return write_run(path, history), lost
+
+
+def test_the_lost_append_of_a_store_has_its_key_value_and_client(tmp_path):
+    run, lost = store_with_a_loss(tmp_path)
+    judge(run)
     assert rows_of(run, "ledger", "id", "value", "request") == [("keys", lost.key, lost.value, "append")]
     assert rows_of(run, "user") == [(str(run.read_json("counterexample.json")["operations"][0]["client"]),)]
 
@@ -158,6 +167,25 @@ def test_a_run_without_a_proven_loss_has_no_file(tmp_path, valid):
     assert not run.file(LOST_WRITES_CSV).exists()
     assert run.file(f"earlier/1/{LOST_WRITES_CSV}").exists()
     assert LINK not in render_html(read_contents(run))
+
+
+@pytest.mark.parametrize(
+    ("module", "name"), [(lost_write_list, "_row"), (evidence, "_edits_of_lost_entries"), (durability, "OP_OF_KIND")]
+)
+def test_an_error_in_the_list_is_shown_and_leaves_the_verdict(tmp_path, monkeypatch, capsys, module, name):
+    run = store_with_a_loss(tmp_path)[0] if module is durability else shop_with_losses(tmp_path)
+    monkeypatch.setattr(module, name, None)
+    for command, exit_code in (
+        (lambda: conclude(run, Printer()).exit_code, EXIT_INVALID),
+        (lambda: check_path(run.path, Printer()), EXIT_INVALID),
+        (lambda: report_runs([run.path], Printer(), html=None, as_json=False), EXIT_HARNESS),
+    ):
+        assert command() == exit_code
+        output = "".join(capsys.readouterr())
+        assert ("verdict INVALID" in output, "TypeError" in output) == (True, True)
+        assert read_contents(run).stored.has_lost_writes
+        assert not run.file(LOST_WRITES_CSV).exists()
+        assert LINK not in run.file("report.html").read_text(encoding="utf-8")
 
 
 def test_cells_have_no_secret_and_no_formula(tmp_path):

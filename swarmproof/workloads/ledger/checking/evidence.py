@@ -77,8 +77,10 @@ def listed_losses(name: str, writes: Writes, known: Entries, losses: Sequence[Di
             ref, step.call_ns, acknowledged_ns, server_id, value, step.user, str(step.trace), finding, found
         )
 
-    in_order = sorted([*losses, *_edits_of_lost_entries(known, losses)], key=lambda loss: loss.step.call_ns)
-    return LostWriteList(map(described, in_order), Origin(name))
+    def in_order() -> Iterator[Discrepancy]:
+        yield from sorted([*losses, *_edits_of_lost_entries(known, losses)], key=lambda loss: loss.step.call_ns)
+
+    return LostWriteList(map(described, in_order()), Origin(name))
 
 
 def _edits_of_lost_entries(known: Entries, losses: Sequence[Discrepancy]) -> Iterator[Discrepancy]:
