@@ -10,6 +10,7 @@ from swarmproof.records.exports import write_exports
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError, write_atomically
 from swarmproof.records.storage.replacing import replacing, write_output
 from swarmproof.report import print_report
+from swarmproof.report.causes.overload import examine_overload
 from swarmproof.report.comparison.change import read_change
 from swarmproof.report.comparison.outputs.console import comparison_lines, trend_lines
 from swarmproof.report.comparison.outputs.markdown import comparison_markdown, trend_markdown
@@ -37,6 +38,8 @@ def report_runs(
     is_report = len(runs) == 1 and html is None and not as_json
     trend = None if is_report else result_of_trend(all_contents, with_changes=as_json)
     if markdown is not None:
+        for contents in all_contents:
+            examine_overload(contents)
         summaries = [trend_markdown(trend)] if trend and runs[1:] else []
         _write(markdown, "\n".join([*summaries, *map(run_markdown, all_contents)]), "--markdown")
     if trend is None:

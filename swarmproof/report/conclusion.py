@@ -37,6 +37,7 @@ from swarmproof.records.run_directory import (
 )
 from swarmproof.records.storage.replacing import EARLIER, replacing, set_aside
 from swarmproof.records.storage.salvage import SalvagedRun
+from swarmproof.report.causes.overload import examine_overload
 from swarmproof.report.contents import Contents, read_contents
 from swarmproof.report.junit import render_junit, write_junit
 from swarmproof.report.pages.html import write_html
@@ -120,6 +121,9 @@ def judge_and_publish(
     contents.problems = problems
     if verdict is None:
         contents.verdict = {}
+    examine_overload(contents)
+    if contents.has_own_error:
+        _store(run, verdict, problems)
     if failed := _write_reports(contents) or _write_summary(contents, markdown):
         problems += failed
         _store(run, verdict, problems)  # the files that can be written must show this harness error too

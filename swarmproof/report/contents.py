@@ -5,7 +5,7 @@ import csv
 import os
 import time
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final
 
@@ -32,7 +32,7 @@ from swarmproof.records.measurements.latency.loader import LatencyLoader
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.measurements.violations import Violation, read_violations
 from swarmproof.records.run.faults import FaultRecord, read_faults_and_spikes
-from swarmproof.records.run.internal_errors import line_of
+from swarmproof.records.run.internal_errors import bug_text
 from swarmproof.records.run.leadership import Leader, read_leaders
 from swarmproof.records.run.observations import Observation, read_observations
 from swarmproof.records.run.phases import TERMINATED, WARM_UP, phases_between
@@ -195,15 +195,19 @@ class Contents:
     def overload(self) -> Overload | None:
         """The overload at the highest load, if the response times show one. It is kept, like `changes`."""
         if self._overload is None:
-            try:
+            self._overload = (None,)
+            with self.noting_overload_errors():
                 whole = self.with_warm_up or self.latency.whole_run
                 self._overload = (overload_at_peak(whole, self.info.load, self.faults),)
-            except Exception as error:  # the result must not depend on a guess
-                self._overload = (None,)
-                note = f"the overload check raised {type(error).__name__} at {line_of(error)}; report it as a bug"
-                self.notes.append(note)
-                self.warnings.append(note)
         return self._overload[0]
+
+    @contextlib.contextmanager
+    def noting_overload_errors(self) -> Iterator[None]:
+        """The verdict must be shown even if the line `overload` cannot."""
+        try:
+            yield
+        except Exception as error:
+            self.add_own_error(bug_text(error, "the overload check"))
 
     @property
     def raised_calls(self) -> int:

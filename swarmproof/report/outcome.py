@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from swarmproof.core.details import wants_details
+from swarmproof.core.exit_codes import EXIT_HARNESS, worst
 from swarmproof.core.machine_errors import cannot_write
 from swarmproof.core.portable.text import write_utf8
 from swarmproof.judge import Verdict
@@ -25,6 +26,7 @@ from swarmproof.records.run_directory import (
 )
 from swarmproof.records.storage.formats import check_run_formats
 from swarmproof.records.storage.replacing import Kept, Replacement, replacing, write_output
+from swarmproof.report.causes.overload import examine_overload
 from swarmproof.report.contents import BROKEN, Contents, read_contents
 from swarmproof.report.json_values import mapping
 from swarmproof.report.result import result_of
@@ -49,6 +51,7 @@ EXPORT_NAME = "history.jsonl"
 
 def draft_reports(contents: Contents, new: Replacement) -> None:
     """Write report.html and junit.xml. Errors: OSError."""
+    examine_overload(contents)
     contents.result_folders.append(new.drafts)
     write_junit(new.drafts, contents)
     write_html(new.drafts, contents)
@@ -144,17 +147,20 @@ def check_path(
         verdict = judge_file(path, model=model, initial=initial, claims=claims)
     else:
         raise RunDirectoryError(f"{path} does not exist; expected a run directory or a history file")
+    exit_code = verdict.exit_code
     if as_json:  # scripts may read both output streams as JSON
         print(json.dumps(verdict.to_json() | ({"earlier_result": str(kept.folder)} if kept else {}), indent=1))
     else:
         contents = (
             read_contents(run, verdict, loader=loader, amended=amended) if path.is_dir() else _of_history(verdict)
         )
+        examine_overload(contents)
+        exit_code = worst(exit_code, EXIT_HARNESS) if contents.has_own_error else exit_code
         _show(verdict, contents, printer, with_report=path.is_dir() and not (claims or amended))
         warnings += [kept.text] if kept else []
     for sentence in filter(None, [*warnings, unlisted]):
         printer.warn(sentence)
-    return verdict.exit_code
+    return exit_code
 
 
 def _of_history(verdict: Verdict) -> Contents:

@@ -32,7 +32,10 @@ def overload_text(overload: Overload) -> str:
 
 def overload_line(contents: Contents) -> str:
     """Return that text for a run; "" unless it has shown an overload."""
-    return overload_text(overload) if (overload := contents.overload) else ""
+    with contents.noting_overload_errors():
+        if overload := contents.overload:
+            return overload_text(overload)
+    return ""
 
 
 def overload_advice(contents: Contents) -> str:
@@ -47,8 +50,19 @@ def overload_advice(contents: Contents) -> str:
 
 def explained_steps(contents: Contents, decision: Decision) -> set[str]:
     """Return the steps that look for single slow requests, although the overload's wait alone misses their limit."""
-    if (overload := contents.overload) is None:
-        return set()
+    with contents.noting_overload_errors():
+        if overload := contents.overload:
+            return _steps_explained_by(overload, contents, decision)
+    return set()
+
+
+def examine_overload(contents: Contents) -> None:
+    """Call it before the result is shown, since an error in any of these changes that result."""
+    if overload_line(contents) and (decision := contents.result.decision):
+        explained_steps(contents, decision)
+
+
+def _steps_explained_by(overload: Overload, contents: Contents, decision: Decision) -> set[str]:
     results = {result.limit: result for result in contents.stored.check(NAME).limits.results if not result.holds}
     texts = [
         result.text

@@ -2,12 +2,18 @@
 
 import pytest
 
+from swarmproof.commands.runs import report_runs
+from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.judge import judge
 from swarmproof.report import contents as contents_module
+from swarmproof.report.causes import overload as wording
+from swarmproof.report.conclusion import conclude
 from swarmproof.report.contents import read_contents
+from swarmproof.report.outcome import check_path
 from swarmproof.report.published.lines import answer_lines
 from swarmproof.report.summary import summary_of
 from swarmproof.report.text.closing import WIDTH, load_test_lines, summary_lines
+from swarmproof.report.text.printer import Printer
 from tests.judge.synthetic import write_run
 from tests.report.made import render_html
 from tests.report.overload.simulated import Server, Simulation, run_users, together
@@ -53,9 +59,27 @@ def test_a_fixed_delay_keeps_the_search_in_the_log(tmp_path):
     assert (summary.overload, "server's log" in step) == ("", True)
 
 
-@pytest.mark.parametrize(("thresholds", "exit_code"), [({}, 0), ({"p95": "< 500ms"}, 4)])
-def test_an_error_of_the_search_is_shown_and_changes_no_result(tmp_path, monkeypatch, thresholds, exit_code):
-    monkeypatch.setattr(contents_module, "overload_at_peak", lambda *_: 1 / 0)
+@pytest.mark.parametrize(
+    ("module", "name", "thresholds"),
+    [
+        (contents_module, "overload_at_peak", {}),
+        (contents_module, "overload_at_peak", {"p95": "< 500ms"}),
+        (wording, "overload_text", {}),
+        (wording, "stored_limits", {}),
+    ],
+)
+def test_an_error_is_shown_beside_the_verdict_and_is_no_pass(tmp_path, monkeypatch, capsys, module, name, thresholds):  # noqa: PLR0917
     contents = contents_of(tmp_path, Server(0.1), thresholds)
-    assert any("ZeroDivisionError" in remark.text for remark in summary_of(contents).remarks)
-    assert contents.result.exit_code == exit_code
+    run, found = contents.run, contents.overload
+    monkeypatch.setattr(contents_module, "overload_at_peak", lambda *_: found)  # the files lack the users
+    monkeypatch.setattr(module, name, lambda *_: 1 / 0)
+    for command in (
+        lambda: check_path(run.path, Printer()),
+        lambda: report_runs([run.path], Printer(), html=None, as_json=False),
+        lambda: conclude(run, Printer()).exit_code,
+    ):
+        assert command() == EXIT_HARNESS
+        output = capsys.readouterr().out
+        assert ("verdict HARNESS ERROR" in output, "ZeroDivisionError" in output) == (True, True)
+    stored = read_contents(run)
+    assert (stored.result.exit_code, stored.checks) == (EXIT_HARNESS, contents.checks)
