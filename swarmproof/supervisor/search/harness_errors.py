@@ -5,9 +5,12 @@ import os
 from typing import Final
 
 from swarmproof.core.exit_codes import EXIT_HARNESS
+from swarmproof.core.registry import plugin_failure
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
+from swarmproof.supervisor.api.execution import PLAN_ERRORS
 from swarmproof.supervisor.search.trial import SeriesTrial
+from swarmproof.targets.runtime.program import common_errors
 
 #: The C library's messages. A service that fails on a full disk gives no errno, only this in its quoted log.
 _NO_SPACE: Final = (os.strerror(errno.ENOSPC), os.strerror(errno.EDQUOT))
@@ -20,6 +23,12 @@ class HarnessError(Exception):
         problem = problem or f"had a harness error, and does not count: {trial.reason}"
         super().__init__(f"run {trial.number:03} {problem}")
         self.trial = trial
+
+
+def is_bug(error: BaseException) -> bool:
+    """Whether it is an unexpected exception of swarmproof, for which no message to the user is prepared."""
+    expected = (HarnessError, OSError, MemoryError, *PLAN_ERRORS, *common_errors())
+    return isinstance(error, Exception) and not isinstance(error, expected) and not plugin_failure(error)
 
 
 def is_sample(trial: SeriesTrial, *, may_not_start: bool) -> bool:

@@ -7,6 +7,7 @@ import shutil
 import statistics
 import textwrap
 import time
+import traceback
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -32,6 +33,7 @@ from swarmproof.records.histories.resource_notes import SEARCH_VARIABLE
 from swarmproof.records.junit_file import requested_junit_file
 from swarmproof.records.loads.steering import SteeringFiles, SteeringOrder
 from swarmproof.records.periods import show_s
+from swarmproof.records.run.internal_errors import bug_text
 from swarmproof.records.run_directory import (
     PLAN_TOML,
     RunDirectory,
@@ -51,7 +53,7 @@ from swarmproof.supervisor.api.runner import ChildRun
 from swarmproof.supervisor.plan.errors import PlanError
 from swarmproof.supervisor.plan.redacted import format_without_secrets
 from swarmproof.supervisor.search.disk_limit import DiskLimit
-from swarmproof.supervisor.search.harness_errors import HarnessError, is_sample
+from swarmproof.supervisor.search.harness_errors import HarnessError, is_bug, is_sample
 from swarmproof.supervisor.search.locustfile import remember_secret_options
 from swarmproof.supervisor.search.shared import shared_by_runs
 from swarmproof.supervisor.search.summary import SeriesSummary, not_checked_in, print_summary, write_summary
@@ -153,6 +155,11 @@ class RunSeries:
             if not self.trials:
                 shutil.rmtree(self.folder, ignore_errors=True)
             raise
+        except Exception as error:
+            if not (self.trials and is_bug(error)):
+                raise
+            traceback.print_exc()
+            self.ending, self._error = "error", bug_text(error, "swarmproof")
         with undisturbed():
             summary = self._save(self.settings.markdown)
             if worst := worst_of(self.trials):

@@ -90,7 +90,13 @@ class SimulatedLoad:
         self.trial.wall_s = self._now_s - self.start_s + OVERHEAD_S
         self.contents.latency.end_ns = round(self._now_s * 1e9)
         self.trial.result = SimpleNamespace(
-            exit_code=int(is_invalid), reason="a write was lost", summary="", observations=(), checks={}
+            exit_code=int(is_invalid),
+            reason="a write was lost",
+            summary="",
+            observations=(),
+            checks={},
+            outages=(),
+            not_checked=(),
         )
         self._series.trials.append(self.trial)
 

@@ -1,6 +1,7 @@
 """The steps of `capacity` share one load: its users join gradually, and the verdict at its end still counts."""
 
 import json
+import math
 from collections import Counter
 from dataclasses import replace
 from itertools import pairwise
@@ -13,6 +14,7 @@ from swarmproof.faults.schedule import parse_fault
 from swarmproof.judge.limit_language.limits import read_limit
 from swarmproof.records.measurements.evidence import USERS_PAST_ON_START, USERS_STARTED
 from swarmproof.supervisor.plan.overrides import Overrides
+from swarmproof.supervisor.search.capacity import stepper
 from swarmproof.supervisor.search.capacity.finder import CapacityFinder
 from swarmproof.supervisor.search.capacity.goal import FAULT_AT_S, Goal
 from swarmproof.supervisor.search.capacity.joining import FIRST_BATCH, UserJoining
@@ -98,6 +100,22 @@ def test_no_more_users_join_a_system_that_is_already_overloaded():
 def base(tmp_path_factory):
     """A plan that starts its service. No test runs it."""
     return BasePlan.open(write_plan(tmp_path_factory.mktemp("plan"), VISITOR, {"app": "queue plain 1"}), Overrides())
+
+
+@pytest.mark.parametrize(
+    ("name", "invalid_above", "exit_code"),
+    [("read_step_so_far", math.inf, 3), ("read_step_so_far", 1, 1), ("read_step", math.inf, 3)],
+)
+def test_a_bug_in_the_search_is_no_pass_and_keeps_the_verdict(base, monkeypatch, name, invalid_above, exit_code):
+    series, finder, _ = simulate(base, monkeypatch, System(20, invalid_above=invalid_above), "p95 < 1s", "rate")
+    original = getattr(stepper, name)
+    monkeypatch.setattr(stepper, name, lambda *given, **named: 1 / 0 if finder.steps else original(*given, **named))
+    monkeypatch.setattr(SeriesTrial, "to_json", lambda trial: trial.exit_code)
+    assert series.conduct(finder.search, lambda: CapacityResult(finder, series).summary()) == exit_code
+    result = json.loads((series.folder / "summary.json").read_text(encoding="utf-8"))
+    assert (result["ending"], result["confirmed"], result["runs"]) == ("error", False, [int(exit_code == 1)])
+    assert "ZeroDivisionError" in result["error"]
+    assert name != "read_step" or result["capacity_per_s"] is None
 
 
 @pytest.mark.parametrize("login_s", [0, 0.3])

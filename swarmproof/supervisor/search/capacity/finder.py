@@ -24,7 +24,7 @@ from swarmproof.supervisor.search.capacity.overload import (
 from swarmproof.supervisor.search.capacity.step import CONFIRM, DRAIN, SEARCH, CapacityStep
 from swarmproof.supervisor.search.capacity.stepper import CONFIRMING_HOLDS, MAX_STRETCH_S, LoadStepper
 from swarmproof.supervisor.search.capacity.users import UserEstimate
-from swarmproof.supervisor.search.harness_errors import HarnessError
+from swarmproof.supervisor.search.harness_errors import HarnessError, is_bug
 from swarmproof.supervisor.search.series import OutOfTime, RunSeries
 from swarmproof.supervisor.search.trial import SeriesTrial
 from swarmproof.targets.runtime.errors import TargetError
@@ -111,12 +111,13 @@ class CapacityFinder:
 
     @contextmanager
     def _ending_on_error(self) -> Iterator[None]:
-        """After the budget or a first Ctrl-C, the steps so far still get their verdict."""
+        """After the budget, a first Ctrl-C or a bug in the search, the steps so far still get their verdict."""
         try:
             yield
         except BaseException as error:
             stepper, self._stepper = self._stepper, None
-            if stepper and stepper.steps and isinstance(error, OutOfTime | KeyboardInterrupt | SearchStuck):
+            is_load_intact = isinstance(error, OutOfTime | KeyboardInterrupt | SearchStuck) or is_bug(error)
+            if stepper and stepper.steps and is_load_intact:
                 self._series.say("     ending the load; its verdict follows")
                 stepper.end()
             elif stepper:

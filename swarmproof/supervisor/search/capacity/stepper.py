@@ -138,9 +138,12 @@ class LoadStepper:
         """End the load, and read its steps again. Errors: HarnessError, PlanError."""
         try:
             self.load.end()
+            self._read_again()
         except BaseException:
             self._leave_unproven()
             raise
+
+    def _read_again(self) -> None:
         trial = self.load.trial
         contents = None if trial.result is None else contents_of(trial)
         for step in self.steps:
