@@ -169,7 +169,14 @@ def compare(
     found = run_pair(builds, changes, out, say, printer.warn, in_turns=in_turns)
     for line in found.lines:
         (printer.aside if as_json else printer.result)(line)
-    code = show(found.base, found.new, limits=limits)
+    try:
+        if found.error:
+            raise found.error
+        code = show(found.base, found.new, limits=limits)
+    except Exception:
+        for line in found.verdict_lines:
+            (printer.aside if as_json else printer.result)(line)
+        raise
     raise typer.Exit(found.exit_code or code)
 
 

@@ -41,6 +41,19 @@ def test_an_inconclusive_comparison_names_the_load_and_the_margin_that_decide(tm
     assert judged(GATE, *Pair(tmp_path / "longer", 1, THIN).finish(60 * minutes)).outcome == KEPT
 
 
+@pytest.mark.parametrize("name", ["result.of_pair.judge_runs", "result.of_pair.next_steps", "outputs.pages.render"])
+def test_an_error_in_a_comparison_reaches_the_command_line(tmp_path, monkeypatch, name):
+    """There it gives exit code 3, also without `--fail-if`."""
+    pair = Pair(tmp_path, 1, THIN)
+    pair.finish(10)
+    monkeypatch.setattr(f"swarmproof.report.comparison.{name}", lambda *_, **__: 1 / 0)
+    limits = [GATE] if name.endswith("next_steps") else []
+    with pytest.raises(ZeroDivisionError):
+        compare_runs(
+            *(run.path for run in pair.runs), Printer(), html=tmp_path / "a.html", as_json=False, limits=limits
+        )
+
+
 def test_a_thin_load_is_known_while_it_runs(tmp_path):
     pair = Pair(tmp_path, 1, {"GET /a": 0.1, "GET /b": 0.1})
     while pair.elapsed_s < 30:

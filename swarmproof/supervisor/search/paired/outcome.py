@@ -11,6 +11,7 @@ from swarmproof.records.run_directory import new_folder, point_latest_at
 from swarmproof.report.comparison.change import Change
 from swarmproof.report.result import headline_of
 from swarmproof.report.text.lines import labelled
+from swarmproof.supervisor.api.result import RunResult
 from swarmproof.supervisor.plan.errors import PlanError
 from swarmproof.supervisor.search.locustfile import remember_secret_options
 from swarmproof.supervisor.search.paired.builds import NEW, Build
@@ -31,6 +32,10 @@ class PairedRuns:
     exit_code: int
     #: For the console: the error of each run that has no result.
     lines: Sequence[str]
+    #: The result and the directory of each other run, for the case that no comparison follows.
+    verdict_lines: Sequence[str]
+    #: The exception that ended the loads early. The caller raises it.
+    error: Exception | None
 
 
 def run_pair(
@@ -61,7 +66,8 @@ def run_pair(
     has_error = EXIT_HARNESS in (base.exit_code, new.exit_code) and new.exit_code != EXIT_INVALID
     code = EXIT_INTERRUPTED if pair.is_interrupted else EXIT_HARNESS if has_error else EXIT_VALID
     lines = [line for side in pair.sides for line in _lines(side)]
-    return PairedRuns(base.run.path, new.run.path, code, lines)
+    verdicts = [_verdict_line(side.label, side.result) for side in pair.sides if side.result is not None]
+    return PairedRuns(base.run.path, new.run.path, code, lines, verdicts, pair.error)
 
 
 def _check(builds: tuple[Build, Build], warn: Callable[[str], None], *, in_turns: bool) -> None:
@@ -78,6 +84,10 @@ def _check(builds: tuple[Build, Build], warn: Callable[[str], None], *, in_turns
 
 def _name(side: Side) -> str:
     return "the new build" if side.label == NEW else "the base"
+
+
+def _verdict_line(label: str, result: RunResult) -> str:
+    return labelled(label, f"{result.headline}; the run is in {result.directory}")
 
 
 def _lines(side: Side) -> Iterator[str]:

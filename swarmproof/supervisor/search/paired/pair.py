@@ -72,6 +72,8 @@ class Pair:
         #: The side that ended before the load began.
         self.unready: Side | None = None
         self.is_interrupted = False
+        #: The exception that ended the loads early. Their runs still have verdicts.
+        self.error: Exception | None = None
 
     def run(self, variables: Sequence[Mapping[str, str]]) -> None:
         """Return when both runs have ended. A first Ctrl-C during the load still gives their verdicts."""
@@ -124,7 +126,12 @@ class Pair:
 
     def _lead_until_verdicts(self) -> None:
         try:
-            self._lead()
+            try:
+                self._lead()
+            except Exception as error:
+                self.error = error
+                for side in self.sides:
+                    side.end_load()
             self._await(lambda: all(side.has_exited for side in self.sides))
         except KeyboardInterrupt:
             self.is_interrupted = True

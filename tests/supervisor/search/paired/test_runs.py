@@ -3,6 +3,7 @@
 import json
 import os
 import signal
+import subprocess
 import sys
 from pathlib import Path
 
@@ -108,6 +109,25 @@ def test_healthy_builds_start_together(run):
         assert_ordinary(run, side)
     assert served(run, "base")[0] > info_of(run, "new").start_ns / 1e9  # it has waited for the other's server
     assert info_of(run, "base").pairing.id == info_of(run, "new").pairing.id != ""
+
+
+@pytest.mark.extended
+def test_a_bug_during_the_load_is_no_pass_and_leaves_both_verdicts(run):
+    program = (
+        "from swarmproof.report.comparison.sequential import SequentialGate; SequentialGate.look = None\n"
+        "from swarmproof.commands.cli import main; main()"
+    )
+    words = "compare", "script.py", *serve(run, 0.02, 0.02), "-t", "5m", "--out", "runs"
+    result = subprocess.run(
+        [sys.executable, "-c", program, *words],
+        cwd=run.folder,
+        capture_output=True,
+        encoding="utf-8",
+        timeout=120,
+        check=False,
+    )
+    assert (result.returncode, "TypeError" in result.stderr, "PASSED" in result.stdout) == (3, True, False)
+    assert len(list(run.folder.glob(f"runs/*-compare-*/*/{VERDICT_JSON}"))) == result.stdout.count("the run is in") == 2
 
 
 @pytest.mark.extended
