@@ -75,6 +75,17 @@ def spell_options(advice: str, info: RunInfo, own: OwnWords | None = None) -> st
     return (own or OwnWords()).replace(_MENTION, spelled, advice)
 
 
+def spell_for_search(advice: str) -> str:
+    """Return advice for the command line of a search, which takes the locustfile's options only through `-o`."""
+
+    def spelled(found: re.Match[str]) -> str:
+        if not found["flag"] or (option := OPTIONS[found["flag"]]).keyword:
+            return found[0]
+        return f"-o {_key(found['flag'])}={'true' if option.is_switch else found['value'] or '...'}"
+
+    return _MENTION.sub(spelled, advice)
+
+
 def spell_option(flag: str, value: str, info: RunInfo) -> str:
     """Return one option of `OPTIONS`. Its `value` is quoted for the shell, or empty."""
     way, option = info.way, OPTIONS[flag]

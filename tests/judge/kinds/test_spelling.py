@@ -12,7 +12,7 @@ import typer
 
 from swarmproof.commands.cli import app
 from swarmproof.judge.checks.delivery.sizing import Sizing, advice_on_processes
-from swarmproof.judge.kinds.spelling import OPTIONS, spell_options
+from swarmproof.judge.kinds.spelling import OPTIONS, spell_for_search, spell_options
 from swarmproof.records.run.invocation import Way
 from swarmproof.records.run.observations import tolerate_options
 from swarmproof.records.run.run_info import RunInfo
@@ -126,3 +126,10 @@ def test_an_option_that_the_script_has_taken_gets_its_prefix():
 )
 def test_more_workers_are_asked_for_with_an_option_that_fits_the_others(info, flags):
     assert flags_in(spell_options(advice_on_processes(Sizing(2, 3), info), info)) == flags
+
+
+def test_a_search_gets_the_options_of_the_locustfile_through_o():
+    advice = "add --stop-timeout or --fast-requests, raise --max-names 2000, or add --tolerate 'lag{a --ack}'"
+    assert spell_for_search(advice) == (
+        "add -o stop_timeout=... or -o fast_requests=true, raise -o max_names=2000, or add --tolerate 'lag{a --ack}'"
+    )

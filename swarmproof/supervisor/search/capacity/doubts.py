@@ -10,6 +10,7 @@ from swarmproof.judge.checks.delivery.undelivered import EmptyArrivals, empty_ar
 from swarmproof.judge.checks.performance.doubts import Caller, Cause, OfLoad, OfNames, OfSamples, Outcome, decide
 from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.checks.performance.stalled_limits import Delays
+from swarmproof.judge.kinds.spelling import spell_for_search
 from swarmproof.judge.limit_language.limits import Limit, Result
 from swarmproof.judge.limit_language.selectors import expanded, is_each, limit_on, limits_by_name
 from swarmproof.records.breakdown.stage_period import StagePeriod
@@ -41,7 +42,7 @@ class StepLimits:
                     yield Breach(name_of(limit), why.text if one == limit else f"{one.left}: {why.text}")
         if rest := self.window.default_samples(self.goal):
             reading = replace(self._read(rest), outcome=Outcome.MET)
-            if why := decide(reading, Caller.CAPACITY, FAILING).why:
+            if why := _doubt_on(reading, FAILING):
                 yield Breach(name_of(DEFAULT_FAILURES), why.text)
 
     def why_undecided(self, breaches: Sequence[Breach]) -> str:
@@ -95,7 +96,7 @@ class StepLimits:
                 Outcome.MET, None, replace(limit, stage=self.period), self.contents, empty=self.empty, step=seconds
             )
             for reading in (of_names, of_load):
-                if why := decide(reading, Caller.CAPACITY).why:
+                if why := _spelled(decide(reading, Caller.CAPACITY).why):
                     yield f"{limit.left} is unknown: {why.text}"
 
     def _reading(self, limit: Limit) -> OfSamples | None:
@@ -119,4 +120,16 @@ class StepLimits:
         """A step has its own rules for a miss, so their `outcome` may take the place of the figure's."""
         if (reading := self._reading(limit)) is None:
             return None
-        return decide(replace(reading, outcome=outcome or reading.outcome, delays=delays), Caller.CAPACITY, causes).why
+        return _doubt_on(replace(reading, outcome=outcome or reading.outcome, delays=delays), causes)
+
+
+def _doubt_on(reading: OfSamples, causes: Cause) -> Message | None:
+    return _spelled(decide(reading, Caller.CAPACITY, causes).why)
+
+
+def _spelled(why: Message | None) -> Message | None:
+    """The advice of a doubt has the options of `swarmproof run`."""
+    if why is None or not why.next_step:
+        return why
+    step = spell_for_search(why.next_step)
+    return Message(why.sentence, step, why.details.replace(why.next_step, step))
