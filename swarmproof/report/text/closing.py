@@ -70,7 +70,7 @@ def load_test_lines(contents: Contents, records: str) -> list[Line]:
 def overload_remarks(contents: Contents) -> list[Remark]:
     """Return the line `overload` and its next step, for a test without a verdict."""
     if not (text := overload_line(contents)):
-        return []
+        return [Remark("error", problem) for problem in contents.problems]
     (step,) = completed([overload_advice(contents)], contents)
     return [Remark("overload", text), Remark("next", redact(step))]
 
