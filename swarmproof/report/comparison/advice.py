@@ -27,12 +27,13 @@ def next_steps(changes: Sequence[Change], outcomes: Sequence[Outcome], base: Con
         return
     load, is_paired = run.info.load, timing_of(base, run) is not Timing.SEPARATE
     length_s = (load.end_ns - load.start_ns) / NS_PER_S if load.end_ns and load.start_ns else 0.0
-    users = None if load.rate else round(load.target_users or load.users or 0)
+    users = None if load.rate or load.profile.class_groups else round(load.target_users or load.users or 0)
+    can_be_longer = length_s and not (load.has_shape or load.ended_by_schedules)
     for change, found in zip(changes, outcomes, strict=True):
         if found.outcome != UNKNOWN or found.shortage is None:
             continue
         yield shortage_text(found.shortage, change.text)
-        if length_s and not load.has_shape and (options := load_options(found.shortage, length_s, users)):
+        if can_be_longer and (options := load_options(found.shortage, length_s, users)):
             yield options if is_paired else f"for both runs, {options}"
         if is_paired and (margin := _confirmed_margin(change, found, base, run)):
             yield margin
