@@ -1,7 +1,8 @@
 """Spare processes, which import their modules before it is known what they will do.
 
-A spare Locust process imports Locust on another core while the supervisor imports its own modules. That of the main
-job also imports the users, and reads the command line with their options. Meanwhile, spare servers import theirs.
+A spare Locust process imports Locust on another core while the supervisor imports its own modules. Copies of it inspect
+the locustfile. That of the main job also imports the users, and reads the command line with their options.
+Meanwhile, spare servers import theirs.
 A spare is used only if a new process would have the same surroundings, and is otherwise discarded.
 
 This module is imported first and must stay light.
@@ -18,7 +19,7 @@ import threading
 from collections.abc import Mapping, Sequence
 from typing import IO, Any, Final, NamedTuple
 
-from swarmproof.load.startup.spare_messages import ANSWER_MARK, Answer, MainCommand
+from swarmproof.load.startup.spare_messages import ANSWER_MARK, FORK_MARK, Answer, ForkedJob, MainCommand
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.guard import HAS_KEEPERS, Guard, start_under_keeper
 from swarmproof.targets.runtime.own_python import SPARE_FLAG, SPARE_READY, own_environment, own_program
@@ -67,8 +68,7 @@ def start_spare() -> None:
 def _start(command: MainCommand | None) -> ProcessTree:
     inherited, env = _inherited(), {**os.environ, **own_environment()}
     program = own_program("swarmproof.load.process.locust_with_records", SPARE_FLAG)
-    output = subprocess.PIPE if command else subprocess.DEVNULL
-    tree = start_under_keeper(program, stdin=subprocess.PIPE, stdout=output, env=env)
+    tree = start_under_keeper(program, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=env)
     pipe = tree.root.stdin
     assert pipe is not None
     _spares.append(_Spare(tree, inherited, has_users=bool(command)))
@@ -76,6 +76,29 @@ def _start(command: MainCommand | None) -> ProcessTree:
     pipe.write(json.dumps(command).encode() + b"\n")
     pipe.flush()
     return tree
+
+
+def run_in_copy_of_spare(variables: dict[str, str], stdin: IO[bytes], log: IO[bytes]) -> int | None:
+    """Run the job in `variables`, and return its exit code. None if there is no spare that fits, or it has died."""
+    if not _spares or _spares[0].has_users or _spares[0].inherited != _inherited():
+        return None
+    spare, exit_code = _spares.pop(), None
+    requests, answers = spare.tree.root.stdin, spare.tree.root.stdout
+    assert requests is not None
+    assert answers is not None
+    job = ForkedJob(variables, *(f"/proc/{os.getpid()}/fd/{file.fileno()}" for file in (stdin, log)))
+    try:
+        with contextlib.suppress(OSError):
+            requests.write(FORK_MARK + json.dumps(job).encode() + b"\n")
+            requests.flush()
+            if line := next((line for line in answers if ANSWER_MARK in line), None):
+                exit_code = Answer(*json.loads(line.partition(ANSWER_MARK)[2])).exit_code
+    finally:
+        if exit_code is None:  # also after Ctrl-C: this ends the copy too
+            _discard(spare.tree)
+        else:
+            _spares.append(spare)
+    return exit_code
 
 
 class CommandReader:
@@ -124,6 +147,8 @@ def _discard(tree: ProcessTree) -> None:
 def _send_job(tree: ProcessTree, command: Sequence[str], env: Mapping[str, str], output: IO[bytes]) -> None:
     """Raises OSError if the spare has died."""
     assert tree.root.stdin is not None
+    assert tree.root.stdout is not None
+    tree.root.stdout.close()
     with tree.root.stdin as pipe:
         pipe.write(json.dumps([command[len(own_program("")) :], env, os.path.abspath(output.name)]).encode())
 

@@ -7,12 +7,21 @@ from pathlib import Path
 import psutil
 import pytest
 
-from swarmproof.supervisor.launcher.spare import discard_spare_servers, start_spare_server, use_spare_server
+from swarmproof.supervisor.launcher.inspection import inspect_locustfile
+from swarmproof.supervisor.launcher.spare import (
+    discard_spare,
+    discard_spare_servers,
+    start_spare,
+    start_spare_server,
+    use_spare_server,
+)
+from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.guard import HAS_KEEPERS, Guard
 from swarmproof.targets.runtime.node import NodeSpec
 from swarmproof.targets.runtime.own_python import SPARE_FLAG, own_environment, own_program
 from swarmproof.targets.runtime.process import LocalRuntime
 from swarmproof.targets.runtime.sockets.loopback import accepts
+from tests.support.processes import wait_until
 from tests.support.programs import swarmproof
 
 SCRIPT = """
@@ -28,10 +37,24 @@ class Idle(User):
     def fire(self):
         events.request.fire(request_type="x", name="x", response_time=1, response_length=0)
 """
+#: The name of its class tells which process has imported it.
+INSPECTED = """
+import os, subprocess, sys
+from locust import User
+
+is_spare = "--swarmproof-spare" in sys.orig_argv
+assert "WAS_IMPORTED" not in os.environ
+os.environ["WAS_IMPORTED"] = "1"
+{}
+globals()["Copy" if is_spare else "New"] = type("Any", (User,), dict(tasks=[print]))
+"""
+needs_two_cores = pytest.mark.skipif(
+    len(getattr(os, "sched_getaffinity", lambda _: ())(0)) < 2, reason="it needs a second core"
+)
 
 
 @pytest.mark.extended
-@pytest.mark.skipif(len(getattr(os, "sched_getaffinity", lambda _: ())(0)) < 2, reason="it needs a second core")
+@needs_two_cores
 @pytest.mark.parametrize(
     ("keys", "is_used"), [("", True), pytest.param('env = {GEVENT_LOOP = "libev"}', False, marks=pytest.mark.extended)]
 )
@@ -44,6 +67,39 @@ def test_the_spare_is_used_unless_the_plan_sets_variables(tmp_path: Path, keys: 
 @pytest.mark.extended
 def test_a_refused_plan_leaves_no_spare(tmp_path: Path) -> None:
     assert swarmproof("run", "missing.toml", directory=tmp_path).returncode == 3
+
+
+@pytest.fixture
+def inspect(tmp_path):
+    def classes_of(statement="", **env):
+        script = tmp_path / f"script_{len(list(tmp_path.iterdir()))}.py"
+        script.write_text(INSPECTED.format(statement))
+        return inspect_locustfile([script], env).user_classes
+
+    return classes_of
+
+
+@needs_two_cores
+def test_each_inspection_gets_a_fresh_copy_of_the_spare(inspect, tmp_path, request):
+    start_spare()
+    request.addfinalizer(discard_spare)
+    pid_file = tmp_path / "pid"
+    assert inspect(f"open({str(pid_file)!r}, 'w').write(str(subprocess.Popen(['sleep', '300']).pid))") == ["Copy"]
+    wait_until(lambda: not psutil.pid_exists(int(pid_file.read_text())), "the end of the script's child", 60)
+    with pytest.raises(TargetError, match="ZeroDivisionError"):
+        inspect("1 / 0")
+    with pytest.raises(TargetError, match="took more than"):
+        inspect("os.kill(os.getpid(), __import__('signal').SIGALRM)")
+    assert inspect() == ["Copy"]
+
+
+@pytest.mark.extended
+@needs_two_cores
+def test_a_new_process_inspects_with_other_variables_or_after_the_death_of_the_spare(inspect, request):
+    start_spare()
+    request.addfinalizer(discard_spare)
+    assert inspect(COLOUR="blue") == ["New"]
+    assert inspect("if is_spare: os.kill(os.getppid(), 9)") == ["New"]
 
 
 @pytest.fixture
