@@ -140,7 +140,7 @@ def _prepare_supervisor(file: Path, is_idle: Callable[[], bool]) -> None:
             for module in table.reference_servers():
                 if is_idle():
                     start_spare_server(module)
-    preload_conclusion(is_idle)
+    preload_conclusion(is_idle, has_targets=True)
 
 
 def _stop_like_locust() -> None:

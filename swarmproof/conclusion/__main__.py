@@ -22,7 +22,7 @@ def _conclude() -> None:
             from swarmproof.report.preloading import preload_conclusion
             from swarmproof.report.text.printer import Printer
 
-            preload_conclusion(lambda: True, is_supervised=False)
+            preload_conclusion(lambda: True, has_targets=False)
         if not sys.stdin.readline():
             return
     sys.exit(conclude(RunDirectory(Path(sys.argv[1])), Printer(quiet=False)).code_for_locust)

@@ -5,22 +5,22 @@ The targets of a planned fault get their links, disks and clocks from the plan, 
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from swarmproof.faults.applicability import NAMESPACES_HINT, check_applicable, no_route
 from swarmproof.faults.command_runner import Commands
-from swarmproof.faults.fault import CLIENT_LINKS, WITH_LINKS
-from swarmproof.faults.kinds.deployment import prepare_deploy
-from swarmproof.faults.kinds.packets import callers_of, network_of
-from swarmproof.faults.kinds.sources import client_links
-from swarmproof.faults.needs import ResolvedFault, TargetProfile, Wiring, needs_packets, needs_proxy, resolve_fault
 from swarmproof.faults.schedule import FaultMistake, FaultSpec
-from swarmproof.faults.selection import candidates, hit_by
 from swarmproof.targets.base import Target
 from swarmproof.targets.disks import JOURNAL, STRICT, Names
 from swarmproof.targets.network.link_names import CLIENTS
 from swarmproof.targets.network.links import Network
-from swarmproof.targets.network.packet_toxics import PACKET_TOXICS
 from swarmproof.targets.network.packets import PacketNetwork
 from swarmproof.targets.runtime.errors import TargetError
+lazy from swarmproof.faults.applicability import NAMESPACES_HINT, check_applicable, no_route
+lazy from swarmproof.faults.fault import CLIENT_LINKS, WITH_LINKS
+lazy from swarmproof.faults.kinds.deployment import prepare_deploy
+lazy from swarmproof.faults.kinds.packets import callers_of, network_of
+lazy from swarmproof.faults.kinds.sources import client_links
+lazy from swarmproof.faults.needs import ResolvedFault, TargetProfile, Wiring, needs_packets, needs_proxy, resolve_fault
+lazy from swarmproof.faults.selection import candidates, hit_by
+lazy from swarmproof.targets.network.packet_toxics import PACKET_TOXICS
 
 
 def check_live(

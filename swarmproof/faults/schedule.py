@@ -10,21 +10,27 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from swarmproof.core.registry import PluginError
-from swarmproof.faults.catalogue import CATALOGUE, TARGET_FORMS
-from swarmproof.faults.fault import CLIENT_LINKS, MEMBER_TARGETS, PEER_LINKS
-from swarmproof.faults.kinds.commands import COMMAND
-from swarmproof.faults.kinds.deploy_options import ROLLBACK_AFTER, check_options, needs_plan, shown_value, version_of
-from swarmproof.faults.kinds.sources import FROM
-from swarmproof.faults.kinds.spike import why_invalid_spike
-from swarmproof.faults.options import Option
-from swarmproof.faults.selection import CLUSTER_SELECTORS, normal_target, split_target
 from swarmproof.records.periods import parse_duration_s, parse_period_s, show_s
 from swarmproof.records.run.fault_traits import SPIKE
 from swarmproof.records.run.faults import SPIKE_TARGET
-from swarmproof.targets.network.packet_toxics import LINK_TOXICS, read_toxics
 from swarmproof.targets.network.proxy.toxics import ToxicMistake
 from swarmproof.targets.network.proxy.toxics.http import EXAMPLES, REPLACE, STATUS, split_http
-from swarmproof.targets.rollouts import Version
+lazy from swarmproof.faults.catalogue import CATALOGUE, TARGET_FORMS
+lazy from swarmproof.faults.fault import CLIENT_LINKS, MEMBER_TARGETS, PEER_LINKS
+lazy from swarmproof.faults.kinds.commands import COMMAND
+lazy from swarmproof.faults.kinds.deploy_options import (
+    ROLLBACK_AFTER,
+    check_options,
+    needs_plan,
+    shown_value,
+    version_of,
+)
+lazy from swarmproof.faults.kinds.sources import FROM
+lazy from swarmproof.faults.kinds.spike import why_invalid_spike
+lazy from swarmproof.faults.options import Option
+lazy from swarmproof.faults.selection import CLUSTER_SELECTORS, normal_target, split_target
+lazy from swarmproof.targets.network.packet_toxics import LINK_TOXICS, read_toxics
+lazy from swarmproof.targets.rollouts import Version
 
 # A period of 1 ms over a day is a mistake, not a plan.
 MAX_SCHEDULED = 10_000

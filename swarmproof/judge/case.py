@@ -23,7 +23,6 @@ from swarmproof.judge.history import NONE, Bools, History, Ints, Value, same
 from swarmproof.judge.holding import combined, holding_classes
 from swarmproof.judge.node_names import NodeNames
 from swarmproof.judge.order.linearizability import Effort, Limits, Linearizability, check
-from swarmproof.judge.order.sequential import Sequential, check_sequential
 from swarmproof.judge.outages.affected import Clients
 from swarmproof.judge.outages.deadline import Deadline, deadlines_of, recovery_deadline
 from swarmproof.judge.outages.detection import Impact
@@ -60,6 +59,7 @@ from swarmproof.records.run_directory import VERDICT_JSON, RunDirectory, RunDire
 from swarmproof.records.storage.formats import OBSERVATIONS_FORMAT, check_run_formats
 from swarmproof.records.storage.salvage import SalvagedRun, salvaging
 from swarmproof.records.workloads import installed, is_declared
+lazy from swarmproof.judge.order.sequential import Sequential, check_sequential
 
 
 def clock_errors_ns(run: RunDirectory) -> dict[str, int]:

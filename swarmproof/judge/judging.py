@@ -22,7 +22,6 @@ from swarmproof.judge.checks.consistency import (
     sequential,
     values,
 )
-from swarmproof.judge.checks.consistency.loss_times import with_loss_times
 from swarmproof.judge.checks.load import check as load
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.claims import (
@@ -43,7 +42,6 @@ from swarmproof.judge.parts.divided_history import read_in_parts
 from swarmproof.judge.public_check import as_checks
 from swarmproof.judge.verdict import NOT_APPLICABLE, Check, Verdict
 from swarmproof.judge.weighing import apply_rulings
-from swarmproof.records.histories.jsonl import JsonLines
 from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.histories.lost_write_list import Origin, write_lost_writes
 from swarmproof.records.histories.operations import HistoryError, Operation
@@ -62,6 +60,8 @@ from swarmproof.records.run_directory import (
 )
 from swarmproof.records.storage.replacing import Replacement, replacing
 lazy from swarmproof.judge.checks.consistency import beside_keys
+lazy from swarmproof.judge.checks.consistency.loss_times import with_loss_times
+lazy from swarmproof.records.histories.jsonl import JsonLines
 
 logger = logging.getLogger(__name__)
 

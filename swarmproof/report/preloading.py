@@ -26,16 +26,16 @@ _TEMPLATES: Final = (
     *("first_screen.html", "first_screen.js", "changes.html", "checks.html", "load.html", "load.js", "hops.html"),
     *("examples.html", "slowest.html", "tables.css", "tables.js", "page.js"),
 )
-#: Those that a run with servers and faults adds.
-_OF_SUPERVISOR: Final = (
+#: Those that a run with targets adds.
+_OF_TARGETS: Final = (
     *("faults.html", "services.html", "services.js", "targets.html", "breakdown.html"),
     *("hop_drawing.html", "hop_table.html", "hop_legend.html", "hops.css", "hops.js", "elections.html"),
 )
 
-_remaining = [*_MODULES, *_TEMPLATES, *_OF_SUPERVISOR]
+_remaining = [*_MODULES, *_TEMPLATES, *_OF_TARGETS]
 
 
-def preload_conclusion(is_idle: Callable[[], bool], *, is_supervised: bool = True) -> None:
+def preload_conclusion(is_idle: Callable[[], bool], *, has_targets: bool) -> None:
     """Import the conclusion and prepare its report, for as long as `is_idle()`. A further call goes on from there."""
     if not _remaining:
         return
@@ -43,7 +43,7 @@ def preload_conclusion(is_idle: Callable[[], bool], *, is_supervised: bool = Tru
         while _remaining and is_idle():
             if (name := _remaining.pop(0)) in _MODULES:
                 import_module(name)
-            elif is_supervised or name in _TEMPLATES:
+            elif has_targets or name in _TEMPLATES:
                 import_module("swarmproof.report.templating").TEMPLATES.get_template(name)
         gc.freeze()  # later collections, including that at exit, skip all this
 

@@ -10,9 +10,9 @@ from swarmproof.targets.base import Context, Target
 from swarmproof.targets.clocks import refuse_without_clocks
 from swarmproof.targets.disks import refuse_without_disks
 from swarmproof.targets.runtime.errors import TargetError
-from swarmproof.targets.service_links import ServiceLinks
 from swarmproof.targets.stores.systems import NAMESPACES, PACKETS, SYSTEMS
 from swarmproof.targets.tables import TABLES, ClusterTable, TargetTable
+lazy from swarmproof.targets.service_links import ServiceLinks
 
 _BY_RANK = sorted(SYSTEMS.usable(), key=lambda kind: SYSTEMS[kind].rank)
 _NEED_PLAN = [kind for kind in _BY_RANK if SYSTEMS[kind].needs_plan]

@@ -9,10 +9,10 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
 from rich.console import Group, RenderableType
-from rich.live import Live
 from rich.progress_bar import ProgressBar
-from rich.table import Table
 from rich.text import Text
+lazy from rich.live import Live
+lazy from rich.table import Table
 
 from swarmproof.core.details import wants_details
 from swarmproof.core.listing import and_more

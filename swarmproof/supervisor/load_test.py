@@ -10,6 +10,7 @@ from typing import Any, NoReturn
 from swarmproof.core.details import wants_details
 from swarmproof.core.machine_errors import cannot_write
 from swarmproof.core.portable import system
+from swarmproof.core.quick_imports import finish_lazy_imports
 from swarmproof.faults.schedule import ScheduledFault
 from swarmproof.load.startup.settings import describe_ignored
 from swarmproof.records.exports import missing_exports_warning, write_exports
@@ -196,8 +197,13 @@ class LoadTest:
     def start_load(self) -> None:
         """Start Locust. Its processes run `load.process.locust_with_records`."""
         fleet = self._fleet
+        if self.testbed.targets or self._schedule:
+            finish_lazy_imports("swarmproof.faults.scheduling", "swarmproof.supervisor.watch")
         fleet.start()
-        preload_conclusion(lambda: not (fleet.finished.is_set() or read_run_info(self._run).load.start_ns))
+        preload_conclusion(
+            lambda: not (fleet.finished.is_set() or read_run_info(self._run).load.start_ns),
+            has_targets=bool(self.testbed.targets),
+        )
         printer = Printer(quiet=True) if self._request.only_summary else self._printer
         clusters, active = self.testbed.clusters, self.testbed.engine.active
         upcoming = [(fault.due_s, fault.spec.what) for fault in self._schedule]

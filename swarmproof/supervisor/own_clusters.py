@@ -10,8 +10,8 @@ from swarmproof.supervisor.launcher.scenarios import is_built_in
 from swarmproof.supervisor.load_hosts import environment_for
 from swarmproof.supervisor.plan.schema import Plan
 from swarmproof.supervisor.testbed import Testbed
-from swarmproof.targets.own_cluster import OwnCluster
 from swarmproof.targets.runtime.node import NodeSpec
+lazy from swarmproof.targets.own_cluster import OwnCluster
 
 
 def prepare_own_clusters(testbed: Testbed, plan: Plan, files: Sequence[Path], launch: Launch, host: str) -> None:

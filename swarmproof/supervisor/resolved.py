@@ -11,9 +11,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Final
 
-from swarmproof.faults.needs import ResolvedFault
 from swarmproof.faults.schedule import ScheduledFault, build_schedule
-from swarmproof.judge.checks.performance.selectable import PlannedLoad, Selectable
 from swarmproof.judge.limit_language.selector_syntax import parse_selector
 from swarmproof.judge.outages.deadline import RECOVERY_BOUND_S
 from swarmproof.load.startup.arguments import Question
@@ -42,6 +40,8 @@ from swarmproof.targets.runtime.platform_support import require_unix
 from swarmproof.targets.runtime.sockets.ports import claim, free_ports
 from swarmproof.targets.stores.systems import SYSTEMS
 from swarmproof.targets.tables import TargetTable
+lazy from swarmproof.faults.needs import ResolvedFault
+lazy from swarmproof.judge.checks.performance.selectable import PlannedLoad, Selectable
 
 DEFAULT_WEB_PORT: Final = 8089
 NO_RUN_TIME: Final = "the plan has no run_time and no fault; give it a time in [load] or with -t, such as -t 60s"

@@ -12,7 +12,6 @@ from pathlib import Path
 from typing import Any
 
 from swarmproof.core.redaction import redact_data
-from swarmproof.faults.kinds import power
 from swarmproof.faults.schedule import ScheduledFault
 from swarmproof.load.startup.launch import Launch
 from swarmproof.records.run.invocation import Invocation, Way
@@ -34,10 +33,11 @@ from swarmproof.supervisor.request import RunRequest
 from swarmproof.supervisor.services import start_time_s
 from swarmproof.targets.base import Member, Target
 from swarmproof.targets.cluster import ClusterTarget
-from swarmproof.targets.own_cluster import OwnCluster
 from swarmproof.targets.stores.advice import open_advice
 from swarmproof.targets.stores.systems import SYSTEMS
 from swarmproof.targets.tables import StoreTable
+lazy from swarmproof.faults.kinds import power
+lazy from swarmproof.targets.own_cluster import OwnCluster
 
 PACKAGES = ("swarmproof", "locust", "gevent", "msgpack", "websockets", "numpy")
 

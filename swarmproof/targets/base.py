@@ -19,8 +19,6 @@ from swarmproof.targets.network.outside import Reachability
 from swarmproof.targets.network.packets import PacketNetwork
 from swarmproof.targets.originals import Originals
 from swarmproof.targets.references import Referable
-from swarmproof.targets.rollouts import Rollout, Site, Version
-from swarmproof.targets.runtime.agent.node import AgentNode
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.runtime.node import Node, NodeSpec, Runtime
 from swarmproof.targets.runtime.process import ChildProcess, LocalRuntime
@@ -28,6 +26,8 @@ from swarmproof.targets.runtime.sockets.loopback import LOOPBACK as LOOPBACK  # 
 from swarmproof.targets.runtime.sockets.loopback import accepts as accepts  # noqa: PLC0414
 from swarmproof.targets.stores.advice import Advice
 from swarmproof.targets.stores.systems import CLOCK, SYSTEMS
+lazy from swarmproof.targets.rollouts import Rollout, Site, Version
+lazy from swarmproof.targets.runtime.agent.node import AgentNode
 
 if TYPE_CHECKING:
     from swarmproof.targets.network.namespaces.hub import Hub

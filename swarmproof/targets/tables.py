@@ -24,9 +24,9 @@ from swarmproof.targets.cluster import node_names
 from swarmproof.targets.disks import JOURNAL, Names
 from swarmproof.targets.disks import STRICT as STRICT_NAMES
 from swarmproof.targets.network.link_names import CLIENTS, PEERS
-from swarmproof.targets.rollouts import Version
 from swarmproof.targets.runtime.home import with_home
 from swarmproof.targets.stores.systems import PEER_LINKS, SYSTEMS
+lazy from swarmproof.targets.rollouts import Version
 
 # Every table of a plan rejects unknown keys.
 #: A plan uses few of the tables, so each builds its validator at first use.

@@ -12,17 +12,25 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
 from swarmproof.core.registry import PluginError
-from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.command_runner import Commands
-from swarmproof.faults.fault import Fault, Injection
-from swarmproof.faults.kinds.outside import OutsideKill
-from swarmproof.faults.needs import Wiring
 from swarmproof.faults.preconditions import check_live
 from swarmproof.faults.schedule import MAX_SCHEDULED, FaultSpec, ScheduledFault, check_spec, refuse_command
-from swarmproof.faults.scheduling.active import ActiveFault
 from swarmproof.faults.scheduling.probe import Probe
-from swarmproof.faults.scheduling.triggers import Moment, NotReached, Resumption
-from swarmproof.faults.selection import (
+from swarmproof.records.periods import show_s
+from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run_directory import RunDirectory
+from swarmproof.targets.base import Target
+from swarmproof.targets.network.links import Network
+from swarmproof.targets.runtime.errors import TargetError
+from swarmproof.targets.runtime.memory import OUT_OF_MEMORY
+from swarmproof.targets.runtime.node import Node, State
+lazy from swarmproof.faults.catalogue import CATALOGUE
+lazy from swarmproof.faults.fault import Fault, Injection
+lazy from swarmproof.faults.kinds.outside import OutsideKill
+lazy from swarmproof.faults.needs import Wiring
+lazy from swarmproof.faults.scheduling.active import ActiveFault
+lazy from swarmproof.faults.scheduling.triggers import Moment, NotReached, Resumption
+lazy from swarmproof.faults.selection import (
     CLUSTER_SELECTORS,
     Choice,
     NotNow,
@@ -32,16 +40,8 @@ from swarmproof.faults.selection import (
     normal_target,
     split_target,
 )
-from swarmproof.faults.variants import implementation, use_of
-from swarmproof.records.periods import show_s
-from swarmproof.records.run.faults import FaultRecord
-from swarmproof.records.run_directory import RunDirectory
-from swarmproof.targets.base import Target
-from swarmproof.targets.network.links import Network
-from swarmproof.targets.runtime.agent.node import AgentNode
-from swarmproof.targets.runtime.errors import TargetError
-from swarmproof.targets.runtime.memory import OUT_OF_MEMORY
-from swarmproof.targets.runtime.node import Node, State
+lazy from swarmproof.faults.variants import implementation, use_of
+lazy from swarmproof.targets.runtime.agent.node import AgentNode
 
 LOOK_AGAIN_S = 0.02
 # A live request does not wait for ever for a leader to kill.

@@ -9,7 +9,6 @@ from swarmproof.judge.case import Case, CasePart
 from swarmproof.judge.contradictions import Contradiction
 from swarmproof.judge.counterexamples.excerpts import excerpts_of
 from swarmproof.judge.counterexamples.proof import Proof
-from swarmproof.judge.counterexamples.sentences import Wording, node_name, shorten
 from swarmproof.judge.history import (
     CAS,
     FAILED_CAS,
@@ -22,6 +21,7 @@ from swarmproof.judge.history import (
     Value,
 )
 from swarmproof.records.run.faults import FaultRecord
+lazy from swarmproof.judge.counterexamples.sentences import Wording, node_name, shorten
 
 #: Characters of a value in the list of operations.
 MAX_LISTED_CHARS = 200

@@ -8,14 +8,14 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 
 import numpy as np
 
-from swarmproof.judge.data.loss_counts import end_ns
 from swarmproof.judge.data.unwritten_values import reachable_ends
 from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.judge.history import APPEND, DELETE, NEVER, NONE, PUT, STATUS_FAIL, STATUS_OK, History, Ints, as_bytes
-from swarmproof.judge.models.answers import by_key
 from swarmproof.judge.parts.divided_history import DividedHistory
 from swarmproof.records.histories.operations import FAIL, OK
 from swarmproof.records.workloads import KEYS
+lazy from swarmproof.judge.data.loss_counts import end_ns
+lazy from swarmproof.judge.models.answers import by_key
 
 
 def older_data(

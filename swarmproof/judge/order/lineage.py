@@ -25,8 +25,8 @@ from swarmproof.judge.history import (
     Bools,
     History,
 )
-from swarmproof.judge.order import appends, tombstones
 from swarmproof.judge.order.versions import Lineage
+lazy from swarmproof.judge.order import appends, tombstones
 
 __all__ = ["Lineage", "trace"]
 

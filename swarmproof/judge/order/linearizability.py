@@ -11,11 +11,11 @@ import numpy as np
 
 from swarmproof.judge.contradictions import NO_ORDER, REFUSED_MATCH, Contradiction
 from swarmproof.judge.history import NONE, Bools, History
-from swarmproof.judge.order import zones
-from swarmproof.judge.order.by_version import explained_by_versions
 from swarmproof.judge.order.lineage import Lineage, trace
 from swarmproof.judge.order.search import DEFAULT_MEMORY_BYTES, DEFAULT_STEPS, LINEARIZABLE, NOT_LINEARIZABLE, search
 from swarmproof.judge.order.steps import steps_of
+lazy from swarmproof.judge.order import zones
+lazy from swarmproof.judge.order.by_version import explained_by_versions
 
 #: Steps of all general searches of one history together.
 TOTAL_STEPS = 4 * DEFAULT_STEPS

@@ -51,7 +51,6 @@ from swarmproof.load.process.preparation.idle_options import refuse_idle_options
 from swarmproof.load.process.processes.attached import EXTENSION
 from swarmproof.load.process.processes.master import Commander
 from swarmproof.load.process.processes.stop_test_handler import StopTestHandler
-from swarmproof.load.process.processes.worker import WorkerExtension
 from swarmproof.load.process.verdicts.claims import needs_records, needs_verdict
 from swarmproof.load.process.verdicts.verdict import stream_of
 from swarmproof.load.script.repeated_tracebacks import repeated_tracebacks
@@ -60,6 +59,7 @@ from swarmproof.load.setups.registry import SETUPS
 from swarmproof.load.setups.sharing import ValueReceiver
 from swarmproof.targets.runtime.lost_output import flush_or_drop
 lazy from swarmproof.core.features import FEATURES
+lazy from swarmproof.load.process.processes.worker import WorkerExtension
 
 
 def _add_options(parser: Any) -> None:

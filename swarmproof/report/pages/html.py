@@ -27,7 +27,6 @@ from swarmproof.report.ledgers import delay_series, ledger_section
 from swarmproof.report.numbers import count, some, utc_time
 from swarmproof.report.pages.health_section import breaker_section, generator_section, targets_section
 from swarmproof.report.pages.hop_map import hop_section
-from swarmproof.report.pages.key_history import key_history
 from swarmproof.report.pages.outage_section import faults_section
 from swarmproof.report.pages.percentiles import first_percentiles
 from swarmproof.report.pages.run_timeline import run_timeline
@@ -57,6 +56,7 @@ from swarmproof.report.topics.services import service_series, services_section
 from swarmproof.report.topics.table import folding_text, names_with_total, percentile_table, sent_late, table_notes
 from swarmproof.report.topics.whole_run import whole_run_grid
 from swarmproof.report.wording import operation_line, operation_times
+lazy from swarmproof.report.pages.key_history import key_history
 
 _COLOURS = {"valid": "valid", "invalid": "invalid", "unknown": "unknown", "missed": "unknown"}
 #: The titles of the remarks on the first screen. The others are folded among the checks.

@@ -19,7 +19,6 @@ from swarmproof.report.failures import MOST_ROWS, request_failures
 from swarmproof.report.hops.advice import advice_for
 from swarmproof.report.ledgers import caught_up_text, ledger_lines
 from swarmproof.report.numbers import count, some
-from swarmproof.report.published.error_kinds import OTHER_ERROR, error_kind, status_kind
 from swarmproof.report.published.problems import Problem, limit_text, unmet_limits
 from swarmproof.report.result import Result
 from swarmproof.report.stored_verdict import StoredCheck, StoredVerdict
@@ -30,6 +29,7 @@ from swarmproof.report.topics.recovery import elections_text, recovery_text
 from swarmproof.report.topics.waiting import waiting_of, waiting_text
 from swarmproof.report.topics.worst_rows import in_reading_order
 from swarmproof.report.wording import what_happened
+lazy from swarmproof.report.published.error_kinds import OTHER_ERROR, error_kind, status_kind
 
 SEE_REPORT: Final = "the console and report.html have the messages and examples"
 NOT_JUDGED: Final = "the run was not judged"

@@ -5,8 +5,8 @@ from collections.abc import Iterable
 from typing import Any
 
 from rich.console import Console
-from rich.table import Table
 from rich.text import Text
+lazy from rich.table import Table
 
 from swarmproof.core.redaction import redact, redact_known
 from swarmproof.report.terminal import printable_lines

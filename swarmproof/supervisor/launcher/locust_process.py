@@ -22,10 +22,6 @@ from swarmproof.core.redaction import environment_for_children
 from swarmproof.core.redaction.logs import are_logs_private
 from swarmproof.core.redaction.sent.folder import FOLDER_VARIABLE, RELAY_VARIABLE, SENT_SECRETS
 from swarmproof.core.redaction.shared_logins import LOGINS_VARIABLE, collect_logins
-from swarmproof.load.fleet.distributed.loopback_targets import ADVICE, loopback_ports
-from swarmproof.load.fleet.joining.address import worker_command
-from swarmproof.load.fleet.joining.files import words_in
-from swarmproof.load.fleet.joining.messages import SUPPLIES_VARIABLE, Supplies
 from swarmproof.load.locust_adapter.runtime import optimizations
 from swarmproof.load.options.own import PREFIX
 from swarmproof.load.options.plan_context import PlanContext
@@ -59,6 +55,10 @@ from swarmproof.targets.runtime.own_python import own_environment, own_program
 from swarmproof.targets.runtime.process import ChildProcess, log_tail
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.targets.stores.address import PASSWORD_VARIABLE, without_password
+lazy from swarmproof.load.fleet.distributed.loopback_targets import ADVICE, loopback_ports
+lazy from swarmproof.load.fleet.joining.address import worker_command
+lazy from swarmproof.load.fleet.joining.files import words_in
+lazy from swarmproof.load.fleet.joining.messages import SUPPLIES_VARIABLE, Supplies
 
 WORKERS_WITHIN_S = 60  # Locust imports in 1-2 s; N workers on two loaded cores take a while
 # SIGTERM lets Locust stop its users, write the last reports and the tables.

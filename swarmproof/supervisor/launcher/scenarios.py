@@ -4,9 +4,9 @@ import os
 from importlib import resources
 from pathlib import Path
 
-from swarmproof.load.fleet.joining.scripts import edited_main_users
 from swarmproof.load.startup.used_files import MAIN_SCENARIO, SCENARIOS_PACKAGE, is_built_in
 from swarmproof.targets.runtime.errors import TargetError
+lazy from swarmproof.load.fleet.joining.scripts import edited_main_users
 
 __all__ = ["SCENARIOS_PACKAGE", "find_locustfiles", "find_scenario", "is_built_in", "scenario_names"]
 

@@ -4,13 +4,13 @@ from collections.abc import Sequence
 from functools import cached_property
 from typing import Final
 
-from swarmproof.faults.applicability import check_applicable
-from swarmproof.faults.needs import ResolvedFault, TargetProfile, Wiring, resolve_fault
 from swarmproof.faults.schedule import FaultMistake, FaultSpec
 from swarmproof.supervisor.plan.fault_table import FaultTable
 from swarmproof.supervisor.plan.routes import routes_of
 from swarmproof.targets.disks import STRICT
 from swarmproof.targets.tables import TargetTable
+lazy from swarmproof.faults.applicability import check_applicable
+lazy from swarmproof.faults.needs import ResolvedFault, TargetProfile, Wiring, resolve_fault
 
 #: More would not start on one machine, and checking their references would take long.
 _MAX_PROCESSES: Final = 1_024

@@ -16,14 +16,14 @@ from pydantic import (
     model_validator,
 )
 
-from swarmproof.faults.catalogue import CATALOGUE
-from swarmproof.faults.kinds.commands import COMMAND
-from swarmproof.faults.options import RESERVED
 from swarmproof.faults.schedule import FaultMistake, FaultSpec, canonical, check_kind, fault_spec, option_of
 from swarmproof.records.periods import parse_period_s
 from swarmproof.records.run.fault_traits import SPIKE
 from swarmproof.records.run.faults import SPIKE_TARGET
 from swarmproof.targets.tables import Duration
+lazy from swarmproof.faults.catalogue import CATALOGUE
+lazy from swarmproof.faults.kinds.commands import COMMAND
+lazy from swarmproof.faults.options import RESERVED
 
 #: Part of the format of run.json: every stored fault has these keys, with null for an option that was not given.
 FAULT_OPTIONS: Final = (

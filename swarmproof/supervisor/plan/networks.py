@@ -4,7 +4,6 @@ import re
 from collections.abc import Callable, Collection, Mapping
 from typing import NamedTuple
 
-from swarmproof.faults.needs import needs_packets, needs_proxy
 from swarmproof.load.startup.launch import Launch
 from swarmproof.supervisor.plan.aims import faults_on, target_name, with_links
 from swarmproof.supervisor.plan.errors import PlanError
@@ -15,6 +14,7 @@ from swarmproof.targets.network.namespaces.availability import why_unavailable
 from swarmproof.targets.network.packets import MAX_NAMESPACES
 from swarmproof.targets.stores.systems import NAMESPACES, PACKETS, kinds_with
 from swarmproof.targets.tables import TargetTable
+lazy from swarmproof.faults.needs import needs_packets, needs_proxy
 
 
 class NetworkChoice(NamedTuple):

@@ -21,10 +21,7 @@ from pydantic import (
 
 from swarmproof.core.labels import checked_labels
 from swarmproof.core.redaction import remember
-from swarmproof.faults.kinds.commands import COMMAND
-from swarmproof.faults.needs import ResolvedFault
 from swarmproof.faults.schedule import FaultMistake, FaultSpec
-from swarmproof.faults.variants import use_of
 from swarmproof.judge.claims import KEYS, LINEARIZABLE, AnyClaim, known_claims, why_uncheckable
 from swarmproof.judge.limit_language.limits import Limit, limit_table, read_limit, split_limit
 from swarmproof.judge.limit_language.query_names import query_named, why_not_for_query
@@ -47,6 +44,9 @@ from swarmproof.targets.references import Reference
 from swarmproof.targets.runtime.guard import needs_privileges
 from swarmproof.targets.stores.systems import RUNS_ELSEWHERE
 from swarmproof.targets.tables import STRICT, TABLES, PathText, Port, TargetTable
+lazy from swarmproof.faults.kinds.commands import COMMAND
+lazy from swarmproof.faults.needs import ResolvedFault
+lazy from swarmproof.faults.variants import use_of
 
 SUFFIX = ".toml"
 _SCENARIOS_WITH_HISTORY = ("mixed", "raft_kv", "store_kv")

@@ -4,11 +4,11 @@ import operator
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from swarmproof.faults.needs import ResolvedFault, Wiring
 from swarmproof.faults.schedule import FaultSpec
 from swarmproof.supervisor.plan.aims import Aims
 from swarmproof.supervisor.plan.graph import DependencyGraph
 from swarmproof.targets.tables import TargetTable
+lazy from swarmproof.faults.needs import ResolvedFault, Wiring
 
 
 @dataclass(frozen=True)

@@ -15,8 +15,8 @@ from swarmproof.core.redaction import redact_data, remember
 from swarmproof.core.redaction.urls import remember_url_path, remember_url_tokens
 from swarmproof.supervisor.plan.errors import Place, PlacedError, PlanError
 from swarmproof.supervisor.plan.literal_braces import is_for_program, protect_script_variables
-from swarmproof.targets.command_lines import split_commands
-from swarmproof.targets.shell import mark_variable, quote_variables
+lazy from swarmproof.targets.command_lines import split_commands
+lazy from swarmproof.targets.shell import mark_variable, quote_variables
 
 _REFERENCE: Final = re.compile(
     r"\{(?P<literal>\{env\.\w+\})\}|(?<!\$)\{env\.(?:(?P<name>[A-Za-z_]\w*)\}|(?P<malformed>[^{}\s'\"]{0,200})\})?",

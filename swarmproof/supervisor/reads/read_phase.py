@@ -241,7 +241,9 @@ class ReadPhase:
         return problem
 
     def _wait_for_step(self, step: str, stores_within_s: float) -> str:
-        preload_conclusion(lambda: step in self.poll().pending and not self._has_exited(0))
+        preload_conclusion(
+            lambda: step in self.poll().pending and not self._has_exited(0), has_targets=bool(self._testbed.targets)
+        )
         heartbeat, watch = -1, ProgressWatch(self._run, self._say, is_exempt=self._is_cleaning_up)
         while step in (status := self.poll()).pending and not self._has_exited(POLL_S):
             if STORES in status.begun:  # a store's client may block

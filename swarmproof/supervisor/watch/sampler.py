@@ -14,9 +14,9 @@ from swarmproof.records.run.fault_logs import FAULT_LOGS, Excerpt, LogLine, writ
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.resources import RESOURCES_JSONL, Reading, Sample, append_samples
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.supervisor.watch.example_logs import ExampleLogWriter
-from swarmproof.supervisor.watch.log_index import LogIndex
 from swarmproof.targets.runtime.node import Node
+lazy from swarmproof.supervisor.watch.example_logs import ExampleLogWriter
+lazy from swarmproof.supervisor.watch.log_index import LogIndex
 
 #: How often log sizes are noted: the precision of a log line's time.
 TICK_S: Final = 0.1

@@ -19,7 +19,6 @@ from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.run_info import Absence
 from swarmproof.records.run.service_kinds import EXIT, FAILED_HARNESS, RESTART, UNHEALTHY, UNHEALTHY_AT_END, in_one_line
 from swarmproof.supervisor.services import start_time_s
-from swarmproof.supervisor.watch.child_watch import ChildWatch
 from swarmproof.targets.base import Member, Target
 from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.disks import is_disk_failure
@@ -27,7 +26,8 @@ from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.memory import join, start_or_run
 from swarmproof.targets.runtime.node import Node, State
 from swarmproof.targets.runtime.process import STAY_IN_FOREGROUND, ChildProcess
-from swarmproof.targets.runtime.usage import SCAN_FRESH_S
+lazy from swarmproof.supervisor.watch.child_watch import ChildWatch
+lazy from swarmproof.targets.runtime.usage import SCAN_FRESH_S
 
 _POLL_S: Final = 0.5
 #: A check that passed this shortly before the end of the load need not be repeated.

@@ -11,7 +11,7 @@ from collections import Counter, deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import nullcontext, suppress
 from functools import cache, lru_cache
-from typing import Any, Final, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 import psutil
 
@@ -26,11 +26,7 @@ from swarmproof.records.run.traffic import (
     write_traffic,
 )
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.supervisor.watch.flows import SUPERVISOR, Flows
-from swarmproof.supervisor.watch.hops.connections import ObservedConnection
 from swarmproof.supervisor.watch.hops.watch import HopWatch, why_failed
-from swarmproof.supervisor.watch.listeners import Listeners
-from swarmproof.supervisor.watch.owners import SocketOwners
 from swarmproof.targets.base import Target
 from swarmproof.targets.network.links import LinkControl, Network
 from swarmproof.targets.runtime.node import Node
@@ -46,7 +42,13 @@ from swarmproof.targets.runtime.sockets.socket_tables import (
     cookie_of,
     host_text,
 )
-lazy from swarmproof.targets.network.namespaces.hub import Hub
+lazy from swarmproof.supervisor.watch.flows import SUPERVISOR, Flows
+lazy from swarmproof.supervisor.watch.hops.connections import ObservedConnection
+lazy from swarmproof.supervisor.watch.listeners import Listeners
+lazy from swarmproof.supervisor.watch.owners import SocketOwners
+
+if TYPE_CHECKING:
+    from swarmproof.targets.network.namespaces.hub import Hub
 
 #: How often the reports of closed connections are read.
 TICK_S: Final = 0.1

@@ -23,9 +23,9 @@ from typing import IO, Any
 
 from swarmproof.core.portable import system
 from swarmproof.targets.runtime.accounts import account_for
-from swarmproof.targets.runtime.sockets.redirects import Redirect, local_hosts
 from swarmproof.targets.runtime.tree import ProcessTree
 from swarmproof.targets.runtime.watchdog import remove_paths
+lazy from swarmproof.targets.runtime.sockets.redirects import Redirect, local_hosts
 
 LAUNCHER = Path(__file__).with_name("launcher.py")
 KEEPER = Path(__file__).with_name("keeper.py")

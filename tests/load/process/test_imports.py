@@ -1,12 +1,14 @@
-"""A load process imports what its test needs before the load, and leaves out the rest."""
+"""A run's processes import what its test needs, and no more. A load process does so before the load."""
 
 import json
+import os
 
 import pytest
 
 from swarmproof.targets.runtime.sockets.loopback import accepts
 from swarmproof.targets.runtime.sockets.ports import free_ports
-from tests.support.processes import wait_until
+from tests.support.processes import ROOT, wait_until
+from tests.support.programs import SWARMPROOF_CLI
 from tests.support.real_runs import RealRun, count_in
 
 SERVER = """
@@ -83,6 +85,36 @@ class Customer(FastHttpUser):
 """
 #: Locust and its clients import small modules of the standard library at their first use, also without swarmproof.
 LARGE = ("swarmproof", "users", "numpy", "prometheus_client", "hpack", "asyncio", "jinja2", "plotly", "rich")
+#: As `sitecustomize`, it notes the modules that each process looks for. A fork lists only those that it adds.
+NOTE_IMPORTS = """
+import os, sys
+
+class Finder:
+    def find_spec(name, *_):
+        with open(os.path.join(os.path.dirname(__file__), f"{os.getpid()}.modules"), "a") as file:
+            print(name, file=file)
+
+sys.meta_path.insert(0, Finder)
+"""
+ONE_REQUEST = """
+from locust import User, events, task
+
+class Idle(User):
+    @task
+    def fire(self):
+        events.request.fire(request_type="x", name="x", response_time=1, response_length=0)
+"""
+#: Stores, faults, platforms and protocols, and the checks and parts of the report that only they need.
+UNUSED_BY_SUPERVISOR = (
+    *("faults.kinds", "faults.fault", "faults.scheduling.active", "users", "client", "servers", "web", "load.fleet"),
+    *("targets.own_cluster", "targets.rollouts", "targets.runtime.agent", "supervisor.launcher.pods"),
+    *("supervisor.search", "supervisor.watch.hops.counting", "judge.order.sequential", "judge.counterexamples.losses"),
+    *("judge.checks.availability.recovery_evidence", "report.comparison", "report.pages.key_history"),
+)
+UNUSED_BY_LOAD = (
+    *("faults", "users", "client", "servers", "web", "supervisor", "report", "judge.judging"),
+    "load.process.processes.worker",
+)
 LIVE_ROUTES = ("stats/requests", "swarmproof/live", "swarmproof/examples", "swarmproof/hops")
 
 
@@ -102,6 +134,28 @@ def imports_of(folder, script, *arguments, requests=20, **options):
                 run.request(route)
         run.stop()
     return [json.loads(path.read_text()) for path in folder.glob("imports-*.json")]
+
+
+def ours_among(modules, packages):
+    prefixes = tuple(f"swarmproof.{package}." for package in packages)
+    return {module for module in modules if f"{module}.".startswith(prefixes)}
+
+
+@pytest.mark.further
+@pytest.mark.skipif(len(getattr(os, "sched_getaffinity", lambda _: ())(0)) < 2, reason="a spare needs a second core")
+def test_a_run_of_one_request_imports_locust_once_and_no_store_fault_or_protocol(tmp_path):
+    (tmp_path / "sitecustomize.py").write_text(NOTE_IMPORTS)
+    (tmp_path / "one.py").write_text(ONE_REQUEST)
+    env = os.environ | {"PYTHONPATH": os.pathsep.join(map(str, (tmp_path, ROOT)))}
+    done = SWARMPROOF_CLI.run("run", "one.py", "-u", "1", "--iterations", "1", cwd=tmp_path, env=env, timeout=240)
+    assert (tmp_path / "runs" / "latest" / "report.html").exists(), done.stdout + done.stderr
+    processes = [set(path.read_text().split()) for path in tmp_path.glob("*.modules")]
+    (supervisor,) = [modules for modules in processes if "swarmproof.supervisor.run" in modules]
+    (load,) = [modules for modules in processes if "locust" in modules]
+    assert ours_among(supervisor, UNUSED_BY_SUPERVISOR) | (supervisor & {"gevent", "prometheus_client"}) == set()
+    assert ours_among(load, UNUSED_BY_LOAD) | (load & {"pydantic", "rich", "plotly", "numpy.random"}) == set()
+    # The descriptors of the systems are light, and none of their other modules is needed.
+    assert {module for module in ours_among(supervisor | load, ["systems"]) if module.count(".") > 2} == set()
 
 
 @pytest.mark.further

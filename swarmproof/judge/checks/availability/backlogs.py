@@ -11,13 +11,13 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.checks.accounting import Accounting
 from swarmproof.judge.checks.availability import liveness
 from swarmproof.judge.checks.availability.outages import late_recovery
-from swarmproof.judge.checks.availability.recovery_time import Recovery
 from swarmproof.judge.data.backlogs import Backlog, Course, delay_text
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds import LATE_RECOVERY, NO_RECOVERY, UNPROVEN_RECOVERY
 from swarmproof.judge.verdict import VALID
 from swarmproof.records.histories.ledgers import LATE_ENTRIES
 from swarmproof.records.run.observations import Observation, tolerate_options
+lazy from swarmproof.judge.checks.availability.recovery_time import Recovery
 
 _RUN_LONGER: Final = "let the load go on after the fault; without a run time it lasts until this is decided"
 #: Why the recovery is undecided, and the next step.

@@ -14,9 +14,7 @@ from swarmproof.core.message import SEE_REQUESTS, Message
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks.availability.deploys import coverage_of
 from swarmproof.judge.checks.availability.liveness import fails_without_faults, recorded_types
-from swarmproof.judge.checks.availability.queued_messages import queued_at
 from swarmproof.judge.checks.availability.spikes import shortfall_of_spike
 from swarmproof.judge.counterexamples.explain import moment_of
 from swarmproof.judge.finding import Finding, summarize
@@ -41,6 +39,8 @@ from swarmproof.records.run.faults import (
 )
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.service_kinds import FAILED_HEAL
+lazy from swarmproof.judge.checks.availability.deploys import coverage_of
+lazy from swarmproof.judge.checks.availability.queued_messages import queued_at
 
 NAME = "faults"
 _QUEUE = "queue"

@@ -14,17 +14,13 @@ from swarmproof.core.message import SEE_REQUESTS
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.accounting import Accounting
-from swarmproof.judge.checks.availability import unplanned_outages
 from swarmproof.judge.checks.availability.fault_words import end_in_words, fault_title
 from swarmproof.judge.checks.availability.longer_runs import work_beyond_deadline
 from swarmproof.judge.checks.availability.outages import DECISIVE, logout_in, of_impacts, why_unrecovered
-from swarmproof.judge.checks.availability.reconnections import missing_reconnections, reconnections
-from swarmproof.judge.checks.availability.recovery_evidence import recovery_time_of, too_rare_names
 from swarmproof.judge.checks.availability.recovery_findings import LIVENESS, observation_of, unproven
 from swarmproof.judge.checks.availability.slowdowns import raised_medians, slowdown_findings
 from swarmproof.judge.checks.availability.spikes import with_unjudged_peaks
 from swarmproof.judge.checks.availability.unserved_users import never_served, silent_listeners, unserved_users
-from swarmproof.judge.checks.availability.write_recovery import WriteRecovery, recovery_of_writes, unrecovered_ledgers
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.holding import only_holds
 from swarmproof.judge.kinds import LATE_RECOVERY, NO_FAILOVER, UNPROVEN_RECOVERY
@@ -42,6 +38,14 @@ from swarmproof.records.measurements.roles import Role
 from swarmproof.records.measurements.stream_waits import ANSWERED
 from swarmproof.records.run.load_kinds import ACCEPTED_ERRORS
 from swarmproof.records.run.observations import Observation
+lazy from swarmproof.judge.checks.availability import unplanned_outages
+lazy from swarmproof.judge.checks.availability.reconnections import missing_reconnections, reconnections
+lazy from swarmproof.judge.checks.availability.recovery_evidence import recovery_time_of, too_rare_names
+lazy from swarmproof.judge.checks.availability.write_recovery import (
+    WriteRecovery,
+    recovery_of_writes,
+    unrecovered_ledgers,
+)
 
 NAME = LIVENESS
 _NO_OUTAGE = "no outage"

@@ -13,20 +13,20 @@ from swarmproof.core.listing import name_some
 from swarmproof.core.message import Message
 from swarmproof.judge.assessment import Assessment, WriteCounts
 from swarmproof.judge.case import Case, CasePart
-from swarmproof.judge.checks.consistency.overwritten_writes import is_unverified_after, missed_writes, overwritten
 from swarmproof.judge.claims import NO_LOST_WRITES
 from swarmproof.judge.contradictions import LOST, Contradiction
 from swarmproof.judge.counterexamples.explain import counterexample, moment_of
-from swarmproof.judge.counterexamples.losses import losses, rank_of_loss
-from swarmproof.judge.counterexamples.store_terms import explain_losses
 from swarmproof.judge.data.lost_writes import final_reads, in_place_before, keys_without_order, lost_writes
-from swarmproof.judge.data.write_marks import TimedWrite, marks_of_columns
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.history import APPEND, DELETE, GET, NEVER, NONE, OP_OF_KIND, STATUS_OK, Bools, History, Ints
 from swarmproof.judge.kinds import LOST_WRITES
 from swarmproof.judge.order.linearizability import Effort
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, grouped, plural, share
 from swarmproof.records.histories.lost_write_list import LOST_WRITE, UNDONE_DELETION, LostWrite, LostWriteList
+lazy from swarmproof.judge.checks.consistency.overwritten_writes import is_unverified_after, missed_writes, overwritten
+lazy from swarmproof.judge.counterexamples.losses import losses, rank_of_loss
+lazy from swarmproof.judge.counterexamples.store_terms import explain_losses
+lazy from swarmproof.judge.data.write_marks import TimedWrite, marks_of_columns
 
 NAME = "durability"
 

@@ -14,13 +14,13 @@ from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case, CasePart
 from swarmproof.judge.contradictions import ABORTED, APPLIED_TWICE, CYCLE, REFUSED_MATCH, SPLIT_BRAIN
 from swarmproof.judge.counterexamples.explain import BestExample
-from swarmproof.judge.counterexamples.store_terms import explain_stale_reads
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.history import APPEND, CAS, FAILED_CAS, STATUS_OK, History
 from swarmproof.judge.order.linearizability import Linearizability
-from swarmproof.judge.order.sequential import Sequential
-from swarmproof.judge.transactions.contention import Touched, contended
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, grouped, lasting, plural, share
+lazy from swarmproof.judge.counterexamples.store_terms import explain_stale_reads
+lazy from swarmproof.judge.order.sequential import Sequential
+lazy from swarmproof.judge.transactions.contention import Touched, contended
 
 NAME = "linearizability"
 

@@ -11,7 +11,7 @@ from typing import Final, NoReturn
 lazy from gevent.os import fork_gevent
 
 from swarmproof.core.portable import system
-from swarmproof.core.quick_imports import importing_quickly
+from swarmproof.core.quick_imports import importing_quickly, without_spinning_threads
 from swarmproof.core.redaction import remember_process
 from swarmproof.load.locust_adapter.startup import import_locust_quickly
 from swarmproof.load.startup.spare_messages import ANSWER_MARK, FORK_MARK, Answer, ForkedJob, MainCommand
@@ -35,7 +35,7 @@ def wait_as_spare() -> None:
     It also returns in the copy that is made for a `ForkedJob`.
     """
     command = json.loads(sys.stdin.buffer.readline() or "null")
-    with contextlib.suppress(Exception), importing_quickly() if command else contextlib.nullcontext():
+    with contextlib.suppress(Exception), importing_quickly() if command else without_spinning_threads():
         import_locust_quickly(*(_FOR_MAIN_JOB if command else _FOR_ANY_LOAD))  # the next import raises any error again
     if command:
         _send(answer := _answer(MainCommand(*command)))

@@ -14,14 +14,14 @@ from swarmproof.records.run.internal_errors import line_of
 from swarmproof.records.run.traffic import LOAD, UNIDENTIFIED, UNIX, Listener, host_and_port
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.store_activity import StoreActivity
-from swarmproof.supervisor.watch.hops.connections import ObservedConnection
-from swarmproof.supervisor.watch.hops.counting import HopCounter, HopRoute
 from swarmproof.supervisor.watch.hops.stores import StorePoller
-from swarmproof.supervisor.watch.hops.unix import Owners, UnixConnections
 from swarmproof.targets.base import Target
 from swarmproof.targets.network.link_names import CLIENTS
 from swarmproof.targets.network.links import LinkPlan
 from swarmproof.targets.runtime.sockets.socket_tables import ESTABLISHED, SYN_SENT, InetSocket, UnixSocket
+lazy from swarmproof.supervisor.watch.hops.connections import ObservedConnection
+lazy from swarmproof.supervisor.watch.hops.counting import HopCounter, HopRoute
+lazy from swarmproof.supervisor.watch.hops.unix import Owners, UnixConnections
 
 logger = logging.getLogger(__name__)
 
