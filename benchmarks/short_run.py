@@ -82,7 +82,7 @@ users = 2
 run_time = "3s"
 """,
 }
-#: The aim is 2, which the floor nearly uses up.
+#: The aim is 2. The floor and the import of our modules alone come to that.
 ONE_REQUEST_BUDGET = 3.0
 #: The server already runs, and the two requests of `try` take milliseconds.
 TRY_BUDGET_S = 3.0

@@ -37,6 +37,7 @@ GUARDED = {
     "load/tracking/hidden_failures.py": {"import fcntl"},
     "load/locust_adapter/http_clients/unread_replies.py": {"select.POLLIN"},
     "load/locust_adapter/membership/forks.py": {"os.kill", "os.WNOHANG", "signal.SIGKILL"},
+    "load/process/preparation/spare.py": {"os.setsid"},
     "load/scheduling/timing/due_timer.py": {"os.O_CLOEXEC", "os.O_NONBLOCK"},
     "protocols/websocket.py": {"os.register_at_fork"},
     "load/tracking/sockets/peer_watch.py": {"select.POLLIN"},

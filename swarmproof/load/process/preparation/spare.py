@@ -1,12 +1,13 @@
 """The life of a spare Locust process until it has a job. `supervisor.launcher.spare` is the other side."""
 
 import contextlib
+import io
 import json
 import os
 import sys
 import traceback
 from pathlib import Path
-from typing import Final, NoReturn
+from typing import Final, NoReturn, cast
 
 lazy from gevent.os import fork_gevent
 
@@ -34,15 +35,16 @@ def wait_as_spare() -> None:
 
     It also returns in the copy that is made for a `ForkedJob`.
     """
-    command = json.loads(sys.stdin.buffer.readline() or "null")
+    messages = cast(io.BufferedReader, sys.stdin.buffer)
+    command = json.loads(messages.readline() or "null")
     with contextlib.suppress(Exception), importing_quickly() if command else without_spinning_threads():
         import_locust_quickly(*(_FOR_MAIN_JOB if command else _FOR_ANY_LOAD))  # the next import raises any error again
     if command:
         _send(answer := _answer(MainCommand(*command)))
         if answer.job is not None:
             prepare_worker()  # while the servers start
-    while sys.stdin.buffer.peek().startswith(FORK_MARK):
-        if _fork_for(ForkedJob(*json.loads(sys.stdin.buffer.readline().removeprefix(FORK_MARK)))):
+    while messages.peek().startswith(FORK_MARK):
+        if _fork_for(ForkedJob(*json.loads(messages.readline().removeprefix(FORK_MARK)))):
             return
     take_job_of_spare()
     if command:
