@@ -25,8 +25,8 @@ STAGES: Final = ("early", "late")
 EDIT: Final = "POST /swarm"
 #: The routes of Locust's own reports begin with these.
 REPORTS: Final = ("/stats/", "/exceptions")
-#: It needs --csv-full-history.
-UNAVAILABLE: Final = ("/stats/requests_full_history/csv",)
+#: They need --csv-full-history, and a finished test that has lost writes.
+UNAVAILABLE: Final = ("/stats/requests_full_history/csv", "/swarmproof/lost-writes.csv")
 _LOCUSTFILE: Final = Path(__file__).with_name("locustfile.py")
 _PLAN: Final = f'[[target]]\nkind = "raft"\nnodes = 1\n[load]\nlocustfile = "{_LOCUSTFILE}"\n'
 _THRESHOLDS: Final = ("--threshold", "p99<1s", "--threshold", "fail_ratio<5%")
@@ -131,6 +131,13 @@ def print_table(found: dict[str, Blocks], modes: list[str]) -> list[str]:
     return missed
 
 
+def ensure_uptime(needed_s: int) -> None:
+    """Start again with an older clock if necessary, since a test cannot have begun before the boot."""
+    if time.monotonic() < needed_s:
+        older = ["unshare", "--map-current-user", "--time", f"--monotonic={needed_s}", "--kill-child"]
+        os.execvp(older[0], [*older, sys.executable, *sys.orig_argv[1:]])
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=web_pages.__doc__)
     parser.add_argument("--hours", type=float, default=4)
@@ -138,9 +145,7 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--modes", nargs="+", choices=MODES, default=list(MODES))
     options = parser.parse_args()
-    if time.monotonic() < (needed_s := round(options.hours * 3600)):  # the test cannot have begun before the boot
-        older = ["unshare", "--map-current-user", "--time", f"--monotonic={needed_s}", "--kill-child"]
-        os.execvp(older[0], [*older, sys.executable, *sys.orig_argv[1:]])
+    ensure_uptime(round(options.hours * 3600))
     modes = STOCK, *options.modes
     with ThreadPoolExecutor(len(modes)) as pool:  # each mostly waits for its next slice
         found = dict(zip(modes, pool.map(lambda mode: measure(mode, options), modes), strict=True))

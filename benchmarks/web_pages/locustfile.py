@@ -61,6 +61,11 @@ class Probe:
         longest_s, self._longest_s, self._background = self._longest_s, 0.0, []
         return jsonify(longest_s * 1000)
 
+    def process(self) -> Response:
+        """Return the process id and its CPU seconds, including the work that requests left."""
+        gevent.joinall(self._background)
+        return jsonify(os.getpid(), time.process_time())
+
     def requests(self) -> Response:
         return jsonify(self._environment.stats.num_requests)
 
@@ -108,7 +113,7 @@ def _age_statistics(runner: Runner, seconds: int, paths: list[str]) -> None:
 def _add_probe(environment: Environment, web_ui: WebUI | None, **_: Any) -> None:
     if web_ui:
         probe = Probe(environment)
-        for view in (probe.longest, probe.requests, probe.routes):
+        for view in (probe.longest, probe.process, probe.requests, probe.routes):
             app_of(web_ui).add_url_rule(f"/probe/{view.__name__}", view_func=view)
         app_of(web_ui).add_url_rule("/probe/age/<int:seconds>/<int:names>", view_func=probe.age)
 

@@ -24,6 +24,7 @@ RUNS = {
         r"20 \(users\)",
     ),
     "http_traffic.punctual": ("--tools=swarmproof --rate=100 --seconds=1 --users=5", r"swarmproof \| .*100 \|"),
+    "interfaces": ("operations --scale=0.1", r"`export: operations` \| 2,000 / 20,000 \| \d"),
     "latency_fault": ("--rows link http --rounds=1", r"HTTP \| \d"),
     "master": ("--workers=6 --seconds=8", r"swarmproof .* ([1-9]\d*) of \1 \|\n"),
     "paired": ("--unchanged=0 --slower=1 --seconds=5", r"Consecutive \| One name.* \| 0 \| \d \| \d \| \d+ s"),

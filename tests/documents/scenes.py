@@ -449,6 +449,7 @@ MEASURED = (
     "benchmarks.hops",
     "benchmarks.judge",
     "benchmarks.long_history",
+    "benchmarks.interfaces --worst 12",
     "benchmarks.short_run",
     "benchmarks.capacity 50 visitors visitors-login tasks-login --against ../swarmproof-0.7.0 --jobs 3",
     "tests.judge.agreement --histories 28000",
