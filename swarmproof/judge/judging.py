@@ -9,6 +9,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from swarmproof.core.lookups import reading_once
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks import gaps, generator, invariants, observations, protocol, records, user_code
@@ -227,6 +228,7 @@ def judge_operations(operations: Iterable[Operation], stated: str | None, limits
     return verdict
 
 
+@reading_once()
 def assess_run(case: Case) -> list[Assessment]:
     """The checks that cannot be repeated from a history."""
     return [

@@ -59,7 +59,7 @@ class StagePeriod:
     #: The classes with this `Load`, or "" for those that follow `--rate` or a load shape.
     schedules: tuple[str, ...]
     #: Its times count from the start of the load, which is `start_s` on the monotonic clock.
-    step: Step
+    step: Step = field(hash=False)
     start_s: float
     #: The monotonic seconds [first, stop) whose samples it has.
     seconds: tuple[int, int]

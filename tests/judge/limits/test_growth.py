@@ -8,6 +8,7 @@ import pytest
 
 from swarmproof.core.lookups import lookup, reading_once
 from swarmproof.judge.checks.performance import thresholds
+from swarmproof.judge.judging import assess_run
 from swarmproof.judge.limit_language.limits import split_limits
 from swarmproof.load.control.abort_thresholds import AbortWatch
 from swarmproof.records.measurements.generator_stalls import Stall
@@ -90,6 +91,26 @@ def test_the_work_grows_no_faster_than_the_names(caller, limit):
     few, many = (work_of(caller(names, limit)) for names in (FEW, MANY))
     assert many["passes"] == few["passes"]
     assert 2 * few["lines"] < many["lines"] <= MANY / FEW * few["lines"]
+
+
+def test_the_work_grows_no_faster_than_the_limits():
+    texts = [f"p{50 + number} < 1s" for number in range(MANY)]
+    few, many = (work_of(check(1, "; ".join(texts[:limits]))) for limits in (FEW, MANY))
+    assert many["lines"] <= MANY / FEW * few["lines"]
+
+
+def test_all_checks_share_one_evaluation_of_a_limit(monkeypatch):
+    case, evaluated, evaluate = case_with(3, "fail_ratio{*} < 1%"), [], thresholds.result_of_each
+    monkeypatch.setattr(thresholds, "result_of_each", lambda *given: evaluated.append(given) or evaluate(*given))
+    case.facts |= {"load": {"start_ns": ZERO}}
+    assess_run(case)
+    assert len(evaluated) == 1
+
+
+def test_the_views_of_a_store_share_their_empty_listeners():
+    store = case_with(2, "p50 < 1s").latency
+    first, second = (store.restricted_to([source]) for source in store.sources())
+    assert first.listeners is second.listeners is not store.listeners
 
 
 def test_the_answers_of_prometheus_are_read_once_for_all_limits(tmp_path, monkeypatch):

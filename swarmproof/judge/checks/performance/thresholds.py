@@ -310,6 +310,7 @@ def _unless_in_doubt(result: Result, limit: Limit, cause: Cause) -> Result:
     return decide(OfLimit(Outcome.of(result), result.measured, limit), Caller.FINAL, cause).applied_to(result, limit)
 
 
+@lookup
 def _result_by_subject(case: Case, limit: Limit) -> Result:
     if limit.statistic.is_of_service:
         return evaluate_memory(case, limit)

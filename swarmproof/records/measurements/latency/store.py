@@ -80,6 +80,11 @@ class LatencyStore(LatencyFigures):
         """The requests of `test_start` and `test_stop`. They are not load, so only `with_listeners` counts them."""
         return LatencyStore(self._clock)
 
+    @cached_property
+    def _no_listeners(self) -> LatencyStore:
+        """All views share it, since an empty store is larger than the view of one name."""
+        return LatencyStore(self._clock)
+
     @classmethod
     def load(
         cls,
@@ -240,7 +245,7 @@ class LatencyStore(LatencyFigures):
         view.rows = (of or self).rows.only(sources, self.evidence.role_of)
         view._viewed, view._measured = self.viewed, None
         # These series belong to no source.
-        view.refused, view.listeners, view.metrics = RefusedCalls(), LatencyStore(self._clock), MetricStore()
+        view.refused, view.listeners, view.metrics = RefusedCalls(), self.viewed._no_listeners, MetricStore()
         return view
 
     def excerpt(self, seconds: tuple[int, int], period_ns: tuple[int, int], senders: Collection[str]) -> LatencyStore:

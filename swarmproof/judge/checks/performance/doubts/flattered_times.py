@@ -123,14 +123,16 @@ def why_long_waits_may_miss(reading: OfSamples) -> Message | None:
     A wait counts with its part beyond the limit: a request that had been sent in that time would have missed it.
     """
     samples, limit = reading.samples, reading.limit
-    if not _can_hide_waits(reading) or any(_bounds_waits_of(other, reading) for other in reading.others):
+    if not _can_hide_waits(reading):
         return None
     counts, beyond_s, longest_s = Counter[int](), dict[int, float](), 0.0
     for at_s, waits in _long_waits(reading):
         counts[at_s] += waits.total
         beyond_s[at_s] = beyond_s.get(at_s, 0) + waits.sum_us / US_PER_S - waits.total * limit.value
         longest_s = max(longest_s, waits.max_us / US_PER_S)
-    for window in samples.windows() if counts else ():
+    if not counts or any(_bounds_waits_of(other, reading) for other in reading.others):
+        return None
+    for window in samples.windows():
         lost_s = sum(beyond_s.get(at_s, 0) for stretch in window.stretches for at_s in range(*stretch))
         if lost_s > reading.tolerated_s(window.length_s):
             bound = f"'max < {math.ceil(2 * longest_s)}s'"
