@@ -2,7 +2,7 @@
 
 import json
 import os
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_VALID
@@ -17,7 +17,7 @@ from swarmproof.report.comparison.outputs.markdown import comparison_markdown, t
 from swarmproof.report.comparison.outputs.pages import comparison_page, trend_page
 from swarmproof.report.comparison.result.of_pair import result_of_pair
 from swarmproof.report.comparison.result.of_trend import TrendResult, result_of_trend
-from swarmproof.report.contents import read_contents
+from swarmproof.report.contents import Contents, read_contents
 from swarmproof.report.markdown import run_markdown, write_markdown
 from swarmproof.report.outcome import draft_missing_losses, draft_reports
 from swarmproof.report.text.printer import Printer
@@ -34,33 +34,60 @@ def report_runs(
     Returns the exit code, which only an error of ours makes another than 0.
     """
     runs = _open(paths)
-    all_contents = [read_contents(run) for run in runs]
-    is_report = len(runs) == 1 and html is None and not as_json
-    trend = None if is_report else result_of_trend(all_contents, with_changes=as_json)
+    if len(runs) == 1 and html is None and not as_json:
+        has_own_error = _report_run(runs[0], printer, markdown)
+    else:
+        has_own_error = _report_trend(runs, printer, html, markdown, as_json=as_json)
+    return EXIT_HARNESS if has_own_error else EXIT_VALID
+
+
+def _report_run(run: RunDirectory, printer: Printer, markdown: Path | None) -> bool:
+    """Return whether there was an error of ours."""
+    contents = read_contents(run)
     if markdown is not None:
-        for contents in all_contents:
-            examine_overload(contents)
-        summaries = [trend_markdown(trend)] if trend and runs[1:] else []
-        _write(markdown, "\n".join([*summaries, *map(run_markdown, all_contents)]), "--markdown")
-    if trend is None:
-        (contents,) = all_contents
-        try:
-            with replacing(runs[0].path) as new:
-                draft_missing_losses(contents, new)
-                draft_reports(contents, new)
-        except OSError as error:
-            raise RunDirectoryError(
-                f"cannot write the report into {runs[0].path}: {error.strerror}; copy the run to a writable directory"
-            ) from error
-        finally:
-            print_report(runs[0], printer.out, contents)
-        if new.kept:
-            printer.warn(new.kept.text)
-    elif as_json:
+        _write(markdown, _markdown_of(contents), "--markdown")
+    try:
+        with replacing(run.path) as new:
+            draft_missing_losses(contents, new)
+            draft_reports(contents, new)
+    except OSError as error:
+        raise RunDirectoryError(
+            f"cannot write the report into {run.path}: {error.strerror}; copy the run to a writable directory"
+        ) from error
+    finally:
+        print_report(run, printer.out, contents)
+    if new.kept:
+        printer.warn(new.kept.text)
+    return contents.has_own_error
+
+
+def _report_trend(
+    runs: Sequence[RunDirectory], printer: Printer, html: Path | None, markdown: Path | None, *, as_json: bool
+) -> bool:
+    """Return whether there was an error of ours."""
+    summaries: list[str] = []
+    errors: list[bool] = []
+
+    def one_at_a_time() -> Iterator[Contents]:
+        for contents in map(read_contents, runs):
+            yield contents
+            if markdown is not None:
+                summaries.append(_markdown_of(contents))
+            errors.append(contents.has_own_error)
+
+    trend = result_of_trend(one_at_a_time(), with_changes=as_json)
+    if markdown is not None:
+        _write(markdown, "\n".join([trend_markdown(trend), *summaries] if runs[1:] else summaries), "--markdown")
+    if as_json:
         printer.write(json.dumps(trend.to_json(), indent=2) + "\n")
     else:
         _show_trend(trend, runs, printer, html)
-    return EXIT_HARNESS if any(contents.has_own_error for contents in all_contents) else EXIT_VALID
+    return any(errors)
+
+
+def _markdown_of(contents: Contents) -> str:
+    examine_overload(contents)
+    return run_markdown(contents)
 
 
 def renew_exports(run: RunDirectory, printer: Printer) -> None:
@@ -75,7 +102,7 @@ def trend_of_paths(paths: Sequence[Path], printer: Printer, html: Path | None, m
     """Show the trend of the run directories among the paths, if any, and return the other paths."""
     if runs := [path for path in paths if (path / RUN_JSON).is_file()]:
         opened = _open(runs)
-        trend = result_of_trend([read_contents(run) for run in opened])
+        trend = result_of_trend(map(read_contents, opened))
         if markdown is not None:
             _write(markdown, trend_markdown(trend), "--markdown")
         _show_trend(trend, opened, printer, html)

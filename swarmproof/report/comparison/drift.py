@@ -8,8 +8,10 @@ A step that is as large as a slowdown after a fault needs no test.
 """
 
 import math
-from collections.abc import Iterable, Sequence
-from typing import Final
+import sys
+from collections.abc import Callable, Iterable, Sequence
+from functools import partial
+from typing import Final, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -40,6 +42,26 @@ _LEAST_SCATTER: Final = 0.005
 _Array = NDArray[np.float64]
 
 
+class _Fits(NamedTuple):
+    """Lines of least squares, as sums of the products of deviations from the means. Each array has one entry a line."""
+
+    xx: _Array
+    xy: _Array
+    yy: _Array
+    #: How far the last point lies to the right of the first.
+    widths: _Array
+    freedom: int
+
+    @property
+    def slopes(self) -> _Array:
+        return self.xy / self.xx.clip(min=sys.float_info.epsilon)
+
+    def t_values(self, least_scatter: float) -> _Array:
+        """Return the slopes in standard errors."""
+        scatters = np.sqrt(np.maximum(self.yy - self.slopes * self.xy, 0) / self.freedom)
+        return self.slopes * np.sqrt(self.xx) / np.maximum(scatters, least_scatter)
+
+
 def has_drifted(values: Sequence[float], figures: int, others: Sequence[float] = ()) -> bool:
     """Whether these positive values, oldest first, have risen. `figures` is the number of series that are examined.
 
@@ -48,20 +70,21 @@ def has_drifted(values: Sequence[float], figures: int, others: Sequence[float] =
     runs = len(values)
     if runs < LEAST_RUNS:
         return False
-    steps = range(_LEAST_BEFORE_STEP, runs - _LEAST_AFTER_STEP + 1)
-    if any(min(values[step:]) >= SLOWDOWN_FACTOR * max(values[:step]) for step in steps):
+    times, places = np.array(values, dtype=float), np.arange(runs, dtype=float)
+    steps = np.arange(_LEAST_BEFORE_STEP, runs - _LEAST_AFTER_STEP + 1)
+    least_after, most_before = np.minimum.accumulate(times[::-1])[::-1], np.maximum.accumulate(times)
+    if (least_after[steps] >= SLOWDOWN_FACTOR * most_before[steps - 1]).any():
         return True
-    times, places = np.array([values], dtype=float), np.arange(runs, dtype=float)[np.newaxis]
-    models = [(2 / 5, places, times)]
+    models = [(2 / 5, partial(_line, places))]
     if runs > LEAST_RUNS:
-        models.append((1 / 5, _each_left_out(places), _each_left_out(times)))
+        models.append((1 / 5, partial(_lines_without_one, places)))
     if figures > _FEW_FIGURES:
         steps = steps[:-1]
-    if steps:
-        models.append((1 / 5, np.array([places[0] >= step for step in steps], dtype=float), times))
-    chances = [_chance_of_rise(xs, ys) * len(xs) / share for share, xs, ys in models]
+    if len(steps):
+        models.append((1 / 5, partial(_steps, steps)))
+    chances = [_chance_of_rise(fit, times) / share for share, fit in models]
     if len(set(others)) > 1:
-        chances.append(_chance_of_rise(places, times, np.array([others], dtype=float)) / (1 / 5))
+        chances.append(_chance_of_rise(partial(_line, places), times, np.array(others, dtype=float)) / (1 / 5))
     return min(chances) < FALSE_ALARMS / figures
 
 
@@ -90,39 +113,44 @@ def runs_since_jump(values: Sequence[float], figures: int, spike: float = 1.0) -
     return 0
 
 
-def _each_left_out(row: _Array) -> _Array:
-    size = row.size
-    return np.tile(row, (size, 1))[~np.eye(size, dtype=bool)].reshape(size, size - 1)
+def _chance_of_rise(fit: Callable[[_Array], _Fits], times: _Array, others: _Array | None = None) -> float:
+    """Return the least p-value of the lines that rise enough, times the number of all lines."""
+    of_logarithms = fit(np.log(times))
+    rises = of_logarithms.slopes * of_logarithms.widths >= math.log1p(LEAST_RISE)
+    if others is None:
+        of_times = fit(times)
+    else:
+        of_logarithms, of_times = _line_beyond(np.log(times), np.log(others)), _line_beyond(times, others)
+    t = np.maximum(of_times.t_values(_LEAST_SCATTER * float(times.mean())), of_logarithms.t_values(_LEAST_SCATTER))
+    return student_tail(float(t.max(where=rises, initial=0.0)), of_times.freedom) * len(t)
 
 
-def _chance_of_rise(xs: _Array, times: _Array, others: _Array | None = None) -> float:
-    """Fit a line to each row, and return the least p-value of those that rise enough."""
-    freedom, logarithms = xs.shape[1] - 2 - (others is not None), np.log(times)
-    slopes, t_of_logarithms = _fit(xs, logarithms, _LEAST_SCATTER, freedom)
-    rises = slopes * (xs[:, -1] - xs[:, 0]) >= math.log1p(LEAST_RISE)
-    least_scatter = _LEAST_SCATTER * float(times.mean())
-    if others is not None:
-        factors = np.log(others)
-        _, t_of_logarithms = _fit(_beyond(xs, factors), _beyond(logarithms, factors), _LEAST_SCATTER, freedom)
-        xs, times = _beyond(xs, others), _beyond(times, others)
-    _, t_of_times = _fit(xs, times, least_scatter, freedom)
-    t = np.maximum(t_of_times, t_of_logarithms).max(where=rises, initial=0.0)
-    return student_tail(float(t), freedom)
+def _line(xs: _Array, ys: _Array) -> _Fits:
+    xs, ys = xs - xs.mean(), ys - ys.mean()
+    xx, xy, yy, width = (np.array([value], dtype=float) for value in (xs @ xs, xs @ ys, ys @ ys, xs[-1] - xs[0]))
+    return _Fits(xx, xy, yy, width, len(xs) - 2)
 
 
-def _beyond(row: _Array, others: _Array) -> _Array:
-    """Return what a line through `others` leaves unexplained of the row."""
-    slopes, _ = _fit(others, row, 1.0, 1)
-    return row - float(slopes[0]) * others
+def _lines_without_one(xs: _Array, ys: _Array) -> _Fits:
+    """Fit a line for each run that can be left out."""
+    whole, weight = _line(xs, ys), len(xs) / (len(xs) - 1)
+    xs, ys = xs - xs.mean(), ys - ys.mean()
+    widths = np.repeat(whole.widths, len(xs))
+    widths[0], widths[-1] = xs[-1] - xs[1], xs[-2] - xs[0]
+    xx, xy, yy = whole.xx - weight * xs * xs, whole.xy - weight * xs * ys, whole.yy - weight * ys * ys
+    return _Fits(xx, xy, yy, widths, whole.freedom - 1)
 
 
-def _fit(xs: _Array, ys: _Array, least_scatter: float, freedom: int) -> tuple[_Array, _Array]:
-    """Return the slope of each row's line of least squares, and the same in standard errors."""
-    xs, ys = xs - xs.mean(axis=1, keepdims=True), ys - ys.mean(axis=1, keepdims=True)
-    spreads = np.maximum((xs * xs).sum(axis=1), np.finfo(float).eps)
-    slopes = (xs * ys).sum(axis=1) / spreads
-    scatters = np.sqrt(((ys - slopes[:, np.newaxis] * xs) ** 2).sum(axis=1) / freedom)
-    return slopes, slopes * np.sqrt(spreads) / np.maximum(scatters, least_scatter)
+def _steps(steps: NDArray[np.int_], ys: _Array) -> _Fits:
+    """Fit a line for each step, with x = 0 for so many runs and x = 1 for the later ones."""
+    runs, ys, ones = len(ys), ys - ys.mean(), np.ones(len(steps))
+    return _Fits(ones * steps * (runs - steps) / runs, -ys.cumsum()[steps - 1], ones * (ys @ ys), ones, runs - 2)
+
+
+def _line_beyond(ys: _Array, others: _Array) -> _Fits:
+    """Fit a line to what a line through `others` leaves unexplained of the runs' places and of their values."""
+    places, ys = (row - _line(others, row).slopes * others for row in (np.arange(len(ys), dtype=float), ys))
+    return _line(places, ys)._replace(freedom=len(ys) - 3)
 
 
 def student_tail(t: float, freedom: int) -> float:

@@ -5,10 +5,10 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from statistics import median
-from typing import Final
+from typing import Final, NamedTuple
 from urllib.parse import urlsplit
 
-from swarmproof.records.measurements.latency import Summary
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.report.comparison.drift import LEAST_RUNS, has_drifted
 from swarmproof.report.comparison.load_settings import NOT_SET, load_settings, option_settings
 from swarmproof.report.contents import Contents
@@ -20,6 +20,23 @@ LEAST_REQUESTS: Final = {"p50": 5, "p95": 100}
 _MOST_WITNESSES: Final = 20
 #: A build number or a version. A commit's hash is hardly ever one, and never in all runs.
 _NUMBERED: Final = re.compile(r"v?[0-9]+(\.[0-9]+)*")
+
+#: The name and the text of each setting of a load.
+type Settings = frozenset[tuple[str, str]]
+
+
+class NameFigures(NamedTuple):
+    """What a trend keeps of one request name in one run."""
+
+    requests: int
+    p50_us: float
+    p95_us: float
+    max_us: int
+
+
+def name_figures(store: LatencyStore) -> dict[str, NameFigures]:
+    summaries = ((name, store.summary(name)) for name in store.operations())
+    return {name: NameFigures(one.count, one.p50_us, one.p95_us, int(one.max_us)) for name, one in summaries}
 
 
 @dataclass(slots=True)
@@ -56,16 +73,16 @@ def _are_numbered(values: Iterable[str]) -> bool:
     return all(map(_NUMBERED.fullmatch, values))
 
 
-def in_order(runs: Sequence[Contents], label: str) -> list[Contents]:
+def in_order(places: Sequence[int], values: Sequence[str]) -> list[int]:
     """Sort runs by a label that numbers them all, since an old build may be run again later. Otherwise keep them."""
-    if not _are_numbered(run.info.labels.get(label, "") for run in runs):
-        return list(runs)
-    return sorted(runs, key=lambda run: [int(part) for part in run.info.labels[label].removeprefix("v").split(".")])
+    if not _are_numbered(values):
+        return list(places)
+    return sorted(places, key=lambda place: [int(part) for part in values[place].removeprefix("v").split(".")])
 
 
-def comparable(runs: Sequence[Contents]) -> tuple[list[int], list[str]]:
-    """Return the places of the runs with the most frequent load, and the settings in which the others differ."""
-    loads = {place: _load_of(run) for place, run in enumerate(runs) if run.latency.operations()}
+def comparable(runs: Iterable[Settings]) -> tuple[list[int], list[str]]:
+    """Return the places of the runs with the most frequent `load_of`, and the settings in which the others differ."""
+    loads = {place: load for place, load in enumerate(runs) if load}
     if not loads:
         return [], []
     ((usual, _),) = Counter(reversed(loads.values())).most_common(1)  # of equally frequent ones, the newest
@@ -73,8 +90,13 @@ def comparable(runs: Sequence[Contents]) -> tuple[list[int], list[str]]:
     return [place for place, load in loads.items() if load == usual], sorted(differing)
 
 
-def _load_of(run: Contents) -> frozenset[tuple[str, str]]:
-    """What a run was asked for. A server's port and the moment of a Ctrl-C often differ, and change no time."""
+def load_of(run: Contents) -> Settings:
+    """Return what a run was asked for; nothing if it has no requests.
+
+    A server's port and the moment of a Ctrl-C often differ, and change no time.
+    """
+    if not run.latency.operations():
+        return frozenset()
     info = run.info
     settings = {name: one.text for name, one in (load_settings(info) | (option_settings(info) or {})).items()}
     settings |= {f"load of {name}": text for name, text in class_schedules(info.load).items()}
@@ -95,11 +117,10 @@ def _without_ports(hosts: str) -> str:
         return hosts
 
 
-def name_trends(runs: Sequence[Contents], compared: Sequence[int]) -> list[NameTrend]:
+def name_trends(runs: Sequence[Mapping[str, NameFigures]], compared: Sequence[int]) -> list[NameTrend]:
     """Return the names that have drifted over the `compared` places, and then the others, the busiest first."""
-    of_runs = [{name: run.latency.summary(name) for name in run.latency.operations()} for run in runs]
-    names = dict.fromkeys(name for summaries in of_runs for name in summaries)
-    trends = [_trend_of(name, [summaries.get(name) for summaries in of_runs]) for name in names]
+    names = dict.fromkeys(name for run in runs for name in run)
+    trends = [_trend_of(name, [run.get(name) for run in runs]) for name in names]
     series = [
         (trend, figure, {place: time_us for place in compared if (time_us := times_us[place])})
         for trend in trends
@@ -114,11 +135,11 @@ def name_trends(runs: Sequence[Contents], compared: Sequence[int]) -> list[NameT
     return sorted(trends, key=lambda trend: (trend.drift is None, -sum(trend.counts)))
 
 
-def _trend_of(name: str, by_run: Sequence[Summary | None]) -> NameTrend:
-    trend = NameTrend(name, [one.count if one else 0 for one in by_run])
+def _trend_of(name: str, by_run: Sequence[NameFigures | None]) -> NameTrend:
+    trend = NameTrend(name, [one.requests if one else 0 for one in by_run])
     for figure, least in LEAST_REQUESTS.items():
         trend.times_us[figure] = [
-            getattr(one, f"{figure}_us") or None if one and one.count >= least else None for one in by_run
+            getattr(one, f"{figure}_us") or None if one and one.requests >= least else None for one in by_run
         ]
     return trend
 

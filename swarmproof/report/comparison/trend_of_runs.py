@@ -1,7 +1,7 @@
 """`swarmproof report RUN...`: several runs in the order in which they happened, and where they lead."""
 
 import statistics
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any, Final
 
@@ -10,7 +10,7 @@ from swarmproof.report.causes.slowest import slowest_records
 from swarmproof.report.causes.split import split_of
 from swarmproof.report.changes.table import ChangeTable
 from swarmproof.report.comparison.comparing import plan_name, recovery_of
-from swarmproof.report.comparison.name_trends import NameTrend, axis_label, in_order, name_trends
+from swarmproof.report.comparison.name_trends import NameFigures, NameTrend, axis_label, in_order, name_trends
 from swarmproof.report.contents import Contents, start_time
 from swarmproof.report.elections.measuring import Election
 from swarmproof.report.numbers import duration, rate, utc_time
@@ -108,32 +108,31 @@ _FIGURES: Final[Sequence[tuple[str, str, Callable[[float], str]]]] = (
 )
 
 
-def in_trend_order(runs: Sequence[Contents]) -> tuple[list[Contents], str]:
-    """Return the runs and `Trend.label`. Those without a start time stand first, in the order given."""
-    runs = sorted(runs, key=lambda run: start_time(run) or 0.0)
-    label = axis_label([run.info.labels for run in runs])
-    return in_order(runs, label), label
+def trend_order(rows: Sequence[RunRow]) -> tuple[list[int], str]:
+    """Return the places of the rows in a trend, and `Trend.label`. Those without a start time stand first."""
+    places = sorted(range(len(rows)), key=lambda place: rows[place].start_time or 0.0)
+    label = axis_label([rows[place].labels for place in places])
+    return in_order(places, [row.labels.get(label, "") for row in rows]), label
 
 
-def trend_of(runs: Sequence[Contents], label: str, alike: list[int], *, with_changes: bool = False) -> Trend:
-    """`runs` and `label` come from `in_trend_order`. `alike` are the places of the `comparable` runs."""
-    rows = [
-        replace(
-            row_of(one),
-            changes=one.changes,
-            elections=one.elections,
-            slowest=slowest_records(one),
-            split=split.to_json() if (split := split_of(one.run)) else None,
-        )
-        if with_changes
-        else row_of(one)
-        for one in runs
-    ]
+def trend_of(rows: list[RunRow], figures: Sequence[Mapping[str, NameFigures]], label: str, alike: list[int]) -> Trend:
+    """The runs are in `trend_order`, which also gives `label`. `alike` are the places of the `comparable` ones."""
     has_one_plan = len({row.plan for row in rows}) == 1
     compared = alike if has_one_plan else []
-    names = name_trends(runs, compared)
+    names = name_trends(figures, compared)
     sentences = _ranges(rows, has_drift=any(name.drift for name in names)) if has_one_plan else []
     return Trend(rows, sentences, label, names, compared)
+
+
+def row_with_changes(contents: Contents) -> RunRow:
+    """Return a row with the parts that only JSON has."""
+    return replace(
+        row_of(contents),
+        changes=contents.changes,
+        elections=contents.elections,
+        slowest=slowest_records(contents),
+        split=split.to_json() if (split := split_of(contents.run)) else None,
+    )
 
 
 def row_of(contents: Contents) -> RunRow:

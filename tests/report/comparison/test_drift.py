@@ -1,9 +1,13 @@
 """The trend of each request name: a rise is named, and noise, an outlier or another load is not."""
 
+import gc
 import json
 import math
 import random
+import tracemalloc
+import weakref
 from collections.abc import Callable, Mapping
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -154,3 +158,36 @@ def test_no_range_reassures_below_a_drift(tmp_path: Path) -> None:
     found = trend(runs)
     assert drifted(found) == ["GET list"]
     assert not [sentence for sentence in found.trend.sentences if "within the range" in sentence]
+
+
+def peak_bytes(job: Callable[[], object]) -> int:
+    job()  # for the imports
+    tracemalloc.start()
+    try:
+        job()
+        return tracemalloc.get_traced_memory()[1]
+    finally:
+        tracemalloc.stop()
+
+
+def test_the_search_for_a_drift_takes_memory_in_proportion_to_the_runs() -> None:
+    values = [100.0 + run % 7 for run in range(1000)]
+    few, many = (peak_bytes(partial(has_drifted, values[:runs], 1, values[:runs])) for runs in (100, 1000))
+    assert many < 12 * few
+
+
+@pytest.mark.parametrize("command", ["trend", "report --json", "report --markdown runs.md"])
+def test_a_trend_does_not_keep_the_records_of_its_runs(tmp_path, monkeypatch, command):
+    paths = [str(build_run(tmp_path, place, {"GET /": 50}).path) for place in range(4)]
+    stores, kept = weakref.WeakSet(), []
+
+    def read(run):
+        gc.collect()
+        kept.append(len(stores))
+        stores.add((contents := read_contents(run)).latency)
+        return contents
+
+    monkeypatch.setattr("swarmproof.commands.runs.read_contents", read)
+    monkeypatch.chdir(tmp_path)
+    assert CliRunner().invoke(app, [*command.split(), *paths]).exit_code == 0
+    assert kept == [0, 1, 1, 1]

@@ -29,11 +29,47 @@ _OUTCOMES: Final = {
 }
 
 
+class _Failure(NamedTuple):
+    """Why a run did not pass."""
+
+    headline: str
+    reason: str
+    published_reason: str
+    exit_code: int | None
+
+
 class Side(NamedTuple):
-    """A run, and what a sentence calls it."""
+    """What a sentence calls a run, and what these lines need of it."""
 
     word: str
-    run: Contents
+    #: The successes, failures and unknown outcomes of each request name, and of all requests.
+    outcomes: Mapping[str, Sequence[int]]
+    total: Sequence[int]
+    has_faults: bool
+    #: The writes that it has lost or damaged, and what became of its writes if there are none.
+    losses: Sequence[str]
+    kept: str
+    has_lost: bool
+    failure: _Failure | None
+    damaged_files: Sequence[str]
+
+    @classmethod
+    def of(cls, run: Contents, word: str = "") -> Side:
+        store, stored, result = run.latency, run.stored, run.result
+        code, decision, failure = result.exit_code, result.decision, None
+        if code != EXIT_VALID and (code is not None or run.info.way is not Way.LOCUST):  # that need not have a verdict
+            failure = _Failure(result.shown_headline, result.reason, main_reason(result, stored), code)
+        return cls(
+            word,
+            outcomes={name: store.outcomes(name)[:CANCELLED] for name in store.operations()},
+            total=store.outcomes()[:CANCELLED],
+            has_faults=bool(run.faults),
+            losses=list(losses_by_check(run, decision.answers[DATA].findings).values()) if decision else [],
+            kept=kept_text(stored) or result.lost,
+            has_lost=any(check.facts.lost_writes or check.ledger.lost for check in stored.checks),
+            failure=failure,
+            damaged_files=list(run.damage),
+        )
 
 
 class _Shares(NamedTuple):
@@ -61,11 +97,10 @@ class _Shares(NamedTuple):
 def name_lines(a: Side, b: Side) -> Iterator[Line]:
     """Yield the requests that only one run has, the busiest first."""
     for label, tone, side, other in (("new", Tone.NEUTRAL, b, a), ("missing", Tone.DOUBTFUL, a, b)):
-        store, known = side.run.latency, set(other.run.latency.operations())
-        sizes = {name: sum(store.outcomes(name)[:CANCELLED]) for name in store.operations() if name not in known}
+        sizes = {name: sum(counts) for name, counts in side.outcomes.items() if name not in other.outcomes}
         names = [f"{name} ({count(sizes[name])} ×)" for name in sorted(sizes, key=lambda name: -sizes[name])]
         text = f"only in {side.word}: {name_some(names, _MOST_NAMES)}" if names else ""
-        if names and any(map(is_folded, known)):
+        if names and any(map(is_folded, other.outcomes)):
             yield Line("folded", f"{text}; {other.word} had too many names, and may have counted these in a shared row")
         elif names:
             yield Line(label, text, tone, some(len(names), f"{label} request"))
@@ -73,16 +108,17 @@ def name_lines(a: Side, b: Side) -> Iterator[Line]:
 
 def failure_lines(a: Side, b: Side) -> Iterator[Line]:
     """Yield the names that fail clearly more or less often, or else what all requests together show."""
-    stores = a.run.latency, b.run.latency
-    names = [*sorted(set(stores[0].operations()) & set(stores[1].operations())), None]
-    counts = {name: [store.outcomes(name)[:CANCELLED] for store in stores] for name in names}
+    counts: dict[str | None, Sequence[Sequence[int]]] = {
+        name: (before, b.outcomes[name]) for name, before in a.outcomes.items() if name in b.outcomes
+    }
+    counts[None] = a.total, b.total
     for outcome in _OUTCOMES:
         rows = {
             name: _Shares(name or ALL_REQUESTS, [side[outcome] for side in sides], list(map(sum, sides)))
             for name, sides in counts.items()
             if all(map(sum, sides)) and any(side[outcome] for side in sides)
         }
-        yield from _outcome_lines(outcome, rows, (a.word, b.word), has_faults=bool(a.run.faults and b.run.faults))
+        yield from _outcome_lines(outcome, rows, (a.word, b.word), has_faults=a.has_faults and b.has_faults)
 
 
 def _outcome_lines(
@@ -114,34 +150,26 @@ def _outcome_lines(
 
 def loss_lines(sides: Sequence[Side]) -> Iterator[Line]:
     """Yield what became of the writes of the last run, and of the others, if any run has lost or damaged some."""
-    losses = [_losses(side.run) for side in sides]
-    if not any(losses):
+    if not any(side.losses for side in sides):
         return
     lines = []
-    for side, texts in reversed(list(zip(sides, losses, strict=True))):
-        if not (texts or side is sides[0] or side is sides[-1]):
+    for side in reversed(sides):
+        if not (side.losses or side is sides[0] or side is sides[-1]):
             continue
-        text = "; ".join(texts) or kept_text(side.run.stored) or side.run.result.lost
-        has_lost = any(check.facts.lost_writes or check.ledger.lost for check in side.run.stored.checks)
-        brief = f"{'lost writes' if has_lost else 'wrong data'} in {side.word}" * bool(texts)
-        tone = Tone.NEUTRAL if not texts else Tone.BAD if side is sides[-1] else Tone.DOUBTFUL
+        text = "; ".join(side.losses) or side.kept
+        brief = f"{'lost writes' if side.has_lost else 'wrong data'} in {side.word}" * bool(side.losses)
+        tone = Tone.NEUTRAL if not side.losses else Tone.BAD if side is sides[-1] else Tone.DOUBTFUL
         lines.append(Line("lost", f"in {side.word}: {text}", tone, brief))
     yield from first_lines(lines)
 
 
-def _losses(run: Contents) -> list[str]:
-    decision = run.result.decision
-    return list(losses_by_check(run, decision.answers[DATA].findings).values()) if decision else []
-
-
 def verdict_lines(side: Side, *, is_newest: bool) -> Iterator[Line]:
-    """Yield why a run did not pass, and whether its figures may be incomplete. Plain Locust need not have a verdict."""
-    run, result = side.run, side.run.result
-    if result.exit_code != EXIT_VALID and (result.exit_code is not None or run.info.way is not Way.LOCUST):
-        head = f"{side.word} is {result.shown_headline}"
-        tone = Tone.BAD if is_newest and result.exit_code in (EXIT_INVALID, EXIT_THRESHOLD) else Tone.DOUBTFUL
-        text = ": ".join(filter(None, [head, result.reason]))
-        yield Line("verdict", text, tone, head, f"{head}: {main_reason(result, run.stored)}")
-    if run.damage:
-        text = f"the records of {side.word} are damaged, so its figures may be incomplete: {name_some([*run.damage])}"
+    """Yield why a run did not pass, and whether its figures may be incomplete."""
+    if failure := side.failure:
+        head = f"{side.word} is {failure.headline}"
+        tone = Tone.BAD if is_newest and failure.exit_code in (EXIT_INVALID, EXIT_THRESHOLD) else Tone.DOUBTFUL
+        text = ": ".join(filter(None, [head, failure.reason]))
+        yield Line("verdict", text, tone, head, f"{head}: {failure.published_reason}")
+    if files := side.damaged_files:
+        text = f"the records of {side.word} are damaged, so its figures may be incomplete: {name_some(files)}"
         yield Line("damaged", text, Tone.DOUBTFUL, "damaged records")

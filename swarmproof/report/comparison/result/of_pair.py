@@ -20,7 +20,7 @@ from swarmproof.report.comparison.estimates import LOWER, TOO_FEW, Estimator, es
 from swarmproof.report.comparison.excess import why_too_short
 from swarmproof.report.comparison.figures import with_ends
 from swarmproof.report.comparison.gate import judge_runs
-from swarmproof.report.comparison.name_trends import comparable
+from swarmproof.report.comparison.name_trends import comparable, load_of
 from swarmproof.report.comparison.periods import Timing
 from swarmproof.report.comparison.result.beside_times import (
     Side,
@@ -147,7 +147,7 @@ def _metric_changes(metrics: Sequence[MetricPair], noise: str, least: float) -> 
 
 
 def _other_lines(found: Comparison, a: Contents, b: Contents) -> Iterator[Line]:
-    sides = Side("A", a), Side("B", b)
+    sides = Side.of(a, "A"), Side.of(b, "B")
     yield from name_lines(*sides)
     brief = "requests that end elsewhere"
     yield from first_lines([Line("ends", f"{one.operation} {one.text}", Tone.BAD, brief) for one in found.changed_ends])
@@ -155,7 +155,7 @@ def _other_lines(found: Comparison, a: Contents, b: Contents) -> Iterator[Line]:
     yield from loss_lines(sides)
     yield from verdict_lines(sides[1], is_newest=True)
     yield from verdict_lines(sides[0], is_newest=False)
-    if found.timing is Timing.SEPARATE and (settings := comparable([a, b])[1]):
+    if found.timing is Timing.SEPARATE and (settings := comparable(map(load_of, (a, b)))[1]):
         yield Line("load", f"the runs did not have the same load: they differ in {name_some(settings)}")
 
 

@@ -1,8 +1,8 @@
 """The result of a trend: what changed from the first run to the newest, and the figures of all runs."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Any
+from typing import Any, NamedTuple
 
 from swarmproof.core.listing import name_some
 from swarmproof.report.comparison.drift import (
@@ -14,7 +14,15 @@ from swarmproof.report.comparison.drift import (
     runs_since_jump,
 )
 from swarmproof.report.comparison.estimates import HIGHER, LOWER, TOO_FEW, WITHIN
-from swarmproof.report.comparison.name_trends import LEAST_REQUESTS, NameTrend, comparable
+from swarmproof.report.comparison.name_trends import (
+    LEAST_REQUESTS,
+    NameFigures,
+    NameTrend,
+    Settings,
+    comparable,
+    load_of,
+    name_figures,
+)
 from swarmproof.report.comparison.result.beside_times import (
     Side,
     failure_lines,
@@ -33,7 +41,7 @@ from swarmproof.report.comparison.result.opening import (
     Unit,
     noise_words,
 )
-from swarmproof.report.comparison.trend_of_runs import Trend, in_trend_order, trend_of
+from swarmproof.report.comparison.trend_of_runs import RunRow, Trend, row_of, row_with_changes, trend_of, trend_order
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import some
 
@@ -48,6 +56,15 @@ class TrendResult:
     def to_json(self) -> dict[str, Any]:
         sentences = [*(line.text for line in self.opening.lines), *self.trend.sentences]
         return {"what_changed": self.opening.to_json()} | self.trend.to_json() | {"sentences": sentences}
+
+
+class _Run(NamedTuple):
+    """All that a trend keeps of a run, whose records take megabytes."""
+
+    row: RunRow
+    names: dict[str, NameFigures]
+    load: Settings
+    side: Side
 
 
 class _Series:
@@ -112,10 +129,14 @@ class _Series:
         return says, noise_words(says, noise), places[0]
 
 
-def result_of_trend(runs: Sequence[Contents], *, with_changes: bool = False) -> TrendResult:
-    runs, label = in_trend_order(runs)
-    alike, settings = comparable(runs)
-    trend = trend_of(runs, label, alike, with_changes=with_changes)
+def result_of_trend(contents: Iterable[Contents], *, with_changes: bool = False) -> TrendResult:
+    """The runs may come in any order. None is kept, so they can be read one at a time."""
+    row = row_with_changes if with_changes else row_of
+    runs = [_Run(row(one), name_figures(one.latency), load_of(one), Side.of(one)) for one in contents]
+    places, label = trend_order([run.row for run in runs])
+    runs = [runs[place] for place in places]
+    alike, settings = comparable(run.load for run in runs)
+    trend = trend_of([run.row for run in runs], [run.names for run in runs], label, alike)
     series = _Series(trend)
     timed = [one for one in trend.names if sum(map(bool, one.counts)) > 1]
     longest = _longest_response(trend, runs, series.measured)
@@ -133,14 +154,14 @@ def result_of_trend(runs: Sequence[Contents], *, with_changes: bool = False) -> 
     return TrendResult(opening, replace(trend, names=names))
 
 
-def _longest_response(trend: Trend, runs: Sequence[Contents], places: Sequence[int]) -> list[Shift]:
+def _longest_response(trend: Trend, runs: Sequence[_Run], places: Sequence[int]) -> list[Shift]:
     """Return that of the newest run beside its name's longest in the others, if it is suspect, as after an outage."""
     if len(places) < 2:
         return []
     *earlier, last = places
-    store, words = runs[last].latency, trend.words()
-    after_us, name = max((store.histogram(name).max_us, name) for name in store.operations())
-    before_us, first = max((runs[place].latency.histogram(name).max_us, place) for place in earlier)
+    words = trend.words()
+    after_us, name = max((figures.max_us, name) for name, figures in runs[last].names.items())
+    before_us, first = max((one.max_us if (one := runs[at].names.get(name)) else 0, at) for at in earlier)
     shift = Shift(name, "max", Unit.MICROSECONDS, before_us, after_us, TOO_FEW, ONE_RESPONSE)
     return [replace(shift, runs=(words[first], words[last]))] if before_us and shift.is_suspect else []
 
@@ -166,11 +187,11 @@ def _whole_runs(trend: Trend, series: _Series) -> Iterator[tuple[Shift, Line]]:
         yield rates, Line("rate", rates.text, tone, f"a {rates.says} rate")
 
 
-def _other_lines(trend: Trend, runs: Sequence[Contents]) -> Iterator[Line]:
-    sides = [Side(word, run) for word, run in zip(trend.words(), runs, strict=True)]
-    newest = sides[-1] = Side("the newest run", runs[-1])
+def _other_lines(trend: Trend, runs: Sequence[_Run]) -> Iterator[Line]:
+    sides = [run.side._replace(word=word) for word, run in zip(trend.words(), runs, strict=True)]
+    newest = sides[-1] = sides[-1]._replace(word="the newest run")
     alike = [side for side, row in zip(sides, trend.runs[:-1], strict=False) if row.plan == trend.runs[-1].plan]
-    if first := next((side for side in alike if side.run.latency.operations()), None):
+    if first := next((side for side in alike if side.outcomes), None):
         yield from name_lines(first, newest)
         yield from failure_lines(first, newest)
     yield from loss_lines(sides)
