@@ -143,7 +143,7 @@ class Benchmark:
         """As `_in_turns`, for so many rounds in which the tools share a core."""
         rounds = []
         with ExitStack() as stack, ThreadPoolExecutor(len(tools)) as pool:
-            runs = (self._running(tool, profile=arguments.profile and tool == "swarmproof") for tool in tools)
+            runs = (self._running(tool, profile=arguments.profile and tool != "k6") for tool in tools)
             windows = [stack.enter_context(run) for run in runs]
             for _ in range(count):
                 costs = pool.map(lambda window: window(arguments.seconds), windows)
@@ -184,7 +184,7 @@ class Benchmark:
         parser.add_argument("--seconds", type=float, default=2, help="length of the measured window (default: 2)")
         parser.add_argument("--rounds", type=int, default=3, help="windows of each tool (default: 3)")
         parser.add_argument("--shared", action="store_true", help="run each tool at the same time as k6, on one core")
-        parser.add_argument("--profile", action="store_true", help="print where swarmproof spends its CPU time")
+        parser.add_argument("--profile", action="store_true", help="print where each tool but k6 spends its CPU time")
         return parser
 
     def run(self, parser: argparse.ArgumentParser) -> None:

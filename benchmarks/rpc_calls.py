@@ -31,6 +31,7 @@ TITLES: Final = {
     "swarmproof": "swarmproof's JsonRpcUser",
     "call": "WebSocketRpcUser, `--dialect call`",
     "jsonrpc": "WebSocketRpcUser, `--dialect jsonrpc`",
+    "messages": "WebSocketMessagesUser, with `json` in its hooks",
     "k6": "k6",
     "locust": "websocket-client in Locust",
 }

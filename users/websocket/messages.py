@@ -26,9 +26,10 @@ from weakref import WeakKeyDictionary
 from gevent import getcurrent
 from gevent.event import Event
 
-from swarmproof.client.base import Client
+from swarmproof.client.base import Client, hurries
 from swarmproof.client.calls.answers import Answer
 from swarmproof.client.calls.client import CallClient
+from swarmproof.client.connections.batched import BatchedConnection
 from swarmproof.client.connections.hooks import PushHooks
 from swarmproof.client.connections.request_ids import JSON_BITS, SmallIds, json_request_ids, needs_small_ids
 from swarmproof.client.connections.session import ProtocolSession
@@ -58,6 +59,8 @@ _WITH_ANSWERS: Final[WeakKeyDictionary[type, set[int]]] = WeakKeyDictionary()
 #: By Locust environment, the request names that have had a reply other than an error.
 _WITH_RESULTS: Final[WeakKeyDictionary[Any, set[str]]] = WeakKeyDictionary()
 _MAX_NAMES: Final = 10_000
+#: Twice as fast as the constructor of a named tuple.
+_new_tuple: Final = tuple.__new__
 
 options.offer("depth", "timeout", "connect_deadline")
 
@@ -97,9 +100,6 @@ class MessagesSession(WebSocketSession):
     def error(self) -> RemoteProtocolError | None:  # type: ignore[override]
         return self._fault or self._ws.error
 
-    def receive_data(self, data: bytes) -> Sequence[Any]:
-        return [reply for reply in super().receive_data(data) if reply is not None]
-
     def read(self, payload: str | bytes) -> Received | Push | None:
         if self._fault is not None:
             return None
@@ -110,11 +110,11 @@ class MessagesSession(WebSocketSession):
             return None
         if not self._user.has_ids:
             if answered:
-                return Received(None, payload)
+                return _new_tuple(Received, (None, payload))
         elif answered is not None:
             request_id = int(answered) if isinstance(answered, str) and answered.isdecimal() else answered
             if request_id not in self.answered:
-                return Received(request_id, payload)
+                return _new_tuple(Received, (request_id, payload))
             self.answered[request_id].set()
             _WITH_ANSWERS.setdefault(type(self._user), set()).add(request_id)
         if self._on_own is None:
@@ -137,6 +137,9 @@ class WebSocketMessagesClient(CallClient):
     def __init__(self, user: WebSocketMessagesUser, endpoint: Endpoint) -> None:
         if needs_small_ids(user):
             self.ids = SmallIds()  # type: ignore[misc]
+        # Without ids, a request that is withdrawn before it leaves would still take the next reply.
+        if hurries(user) and user.has_ids and not endpoint.compression:
+            self.connection_class = BatchedConnection
         super().__init__(user, endpoint)
         self._has_check = type(user).check is not WebSocketMessagesUser.check
         self.has_sent_at = True

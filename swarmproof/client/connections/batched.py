@@ -66,6 +66,11 @@ class BatchedConnection(GeventConnection):
             raise call.error
         return call.reply
 
+    def post(self, request_id: Any, data: bytes) -> None:
+        if self._pending and self._departures.waiting:  # a script may number its messages as it encodes them
+            self._departures.leave()
+        super().post(request_id, data)
+
     def _read_single_reply(self) -> None:
         """Read, match and wake in one function, if the socket has exactly one awaited reply."""
         recv = self._recv

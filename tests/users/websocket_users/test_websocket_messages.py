@@ -9,6 +9,7 @@ import pytest
 from websockets.sync.server import Server
 
 from swarmproof import WebSocketMessagesUser
+from swarmproof.client.connections.batched import BatchedConnection
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.protocols.calls.messages import Push
 from swarmproof.records.measurements.evidence import Evidence
@@ -55,6 +56,26 @@ def test_without_ids_answers_come_in_order(server: Server) -> None:
         gevent.joinall(asked, timeout=10, raise_error=True)
         assert [json.loads(greenlet.value)["price"] for greenlet in asked] == list(range(8))
         assert not told.bad
+
+
+def test_messages_leave_in_the_order_of_their_encoding(server: Server) -> None:
+    encoded, written = [], []
+
+    class Numbering(TickerUser):
+        abstract = True
+
+        def encode(self, request_id: int, message: Any) -> str:
+            encoded.append(super().encode(request_id, message | {"padding": "x" * 10 * len(encoded)}))
+            return encoded[-1]
+
+    with in_process(Numbering, host(server)) as (user, _):
+        user.client.connect()
+        connection = user.client.connection
+        assert isinstance(connection, BatchedConnection)
+        connection.sock_send = lambda data: written.append(len(data)) or connection.sock.send(data)
+        callers = [gevent.spawn(call, {"op": "price"}) for call in (user.client.request, user.client.send)]
+        gevent.joinall(callers, timeout=10, raise_error=True)
+        assert written == [len(text) + 6 for text in encoded]  # with the head and the mask
 
 
 def test_what_the_server_says_by_itself_is_counted_and_timed(server: Server) -> None:

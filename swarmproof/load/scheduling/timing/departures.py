@@ -78,9 +78,10 @@ class Departures:
             self.is_due, self._hub = False, None
             if woken:  # one has raised into the event loop, which tells it: the others' turn is still to come
                 self.soon()
-            self._leave()
+            self.leave()
 
-    def _leave(self) -> None:
+    def leave(self) -> None:
+        """Send all requests now."""
         if self.unflushed:
             unflushed, self.unflushed = self.unflushed, []
             for connection in unflushed:
