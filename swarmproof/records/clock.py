@@ -39,6 +39,8 @@ def read_clock() -> Reading:
 def _local_difference_ns() -> int:
     """Return the same value until the wall clock is set, since any variation would shift recorded times."""
     global _difference_ns
+    if abs(time.time_ns() - time.monotonic_ns() - _difference_ns) <= _MIN_STEP_NS:
+        return _difference_ns
     # The process can be descheduled between two calls, so the quickest sample is used.
     samples = [(time.monotonic_ns(), time.time_ns(), time.monotonic_ns()) for _ in range(_SAMPLES)]
     _, measured_ns = min((after - before, wall - (before + after) // 2) for before, wall, after in samples)

@@ -12,6 +12,7 @@ from operator import attrgetter
 from typing import Any, Final
 
 from swarmproof.load.locust_adapter.http_clients.responses import first_byte_ns, header_value, light_response
+from swarmproof.load.locust_adapter.runtime.internal_errors import attempt
 from swarmproof.load.locust_adapter.task_lists import task_name
 from swarmproof.load.script.exchanges import RawExchange
 from swarmproof.load.script.failure_examples import example_of
@@ -20,6 +21,7 @@ from swarmproof.load.tracking.internal_errors import internal_errors
 from swarmproof.load.tracking.request_watches import WATCHES, Candidate, RequestWatch
 from swarmproof.records.examples.described_failure import DescribedFailure
 from swarmproof.records.examples.exchange import LINE_CHARS, REPLY_CHARS, safe_line
+from swarmproof.records.examples.slowest import SlowBatch, slow_batches
 from swarmproof.records.examples.stored import Example
 
 #: So many watches get a turn with each delta.
@@ -53,15 +55,15 @@ def prepare_slow_examples() -> Iterator[None]:
             watch.redact_next()
 
 
-def take_slow_examples(split: SplitTimes | None, *, of_all: bool) -> list[dict[str, Any]]:
+def take_slow_examples(split: SplitTimes | None, *, of_all: bool) -> list[SlowBatch]:
     """Return the examples of the watches whose turn it is, or of all. Never raises."""
-    records = []
+    examples = []
     for watch in _next_turns(len(WATCHES) if of_all else _TURNS):
         try:
-            records += [(one if isinstance(one, Example) else _example(split, one)).to_json() for one in watch.take()]
+            examples += [one if isinstance(one, Example) else _example(split, one) for one in watch.take()]
         except Exception as internal:
             internal_errors.add_and_log(internal)
-    return records
+    return attempt(partial(slow_batches, examples), [])
 
 
 def _next_turns(count: int = _TURNS) -> list[RequestWatch]:

@@ -6,19 +6,20 @@ request name and status also keeps its first failure after a heal, and its last 
 
 import contextlib
 import json
+import zlib
 from dataclasses import replace
 from typing import Any, Final
 
 from swarmproof.records.clock import Reading, read_clock, shift_ns
 from swarmproof.records.examples.selection import Selection, Words, words_of
-from swarmproof.records.examples.slowest import SlowestSelection
+from swarmproof.records.examples.slowest import SlowBatch, SlowestSelection
 from swarmproof.records.examples.stored import EXAMPLES_JSONL, MAX_LASTING, PRIVATE_EXAMPLES, Example
 from swarmproof.records.run.faults import FaultPeriod, read_faults
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import FAULTS_JSONL, RunDirectory
 
 #: An error must not cost the latencies of the same report.
-_ERRORS: Final = (OSError, ValueError, KeyError, TypeError)
+_ERRORS: Final = (OSError, ValueError, LookupError, TypeError, zlib.error)
 #: The time of a fault, a request name without ids or an exception's place, and a status.
 _Kind = tuple[int, Words | str, str]
 
@@ -41,11 +42,11 @@ class ExampleWriter:
         own_clock = read_clock()
         for record in records:
             with contextlib.suppress(*_ERRORS):
-                at_ns = int(record["at_ns"]) + shift_ns(clock, own_clock)
-                if record.get("is_slow"):
-                    self._slowest.add(record | {"at_ns": at_ns})
-                else:
-                    self._add(record, at_ns)
+                self._add(record, int(record["at_ns"]) + shift_ns(clock, own_clock))
+
+    def add_slow(self, batches: list[SlowBatch], clock: Reading) -> None:
+        with contextlib.suppress(*_ERRORS):
+            self._slowest.add(batches, shift_ns(clock, read_clock()))
 
     def finish(self) -> None:
         """Write the last failures and the slowest requests, once the load has ended."""

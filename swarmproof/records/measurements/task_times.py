@@ -7,6 +7,7 @@ A delta has them under "tasks", as rows of [name, second, the count of each `Tas
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from enum import IntEnum, StrEnum
+from itertools import zip_longest
 from typing import Any, NamedTuple
 
 from swarmproof.records.measurements.histogram import NO_TIMES, Histogram, HistogramSum, Packed, checked
@@ -133,22 +134,14 @@ class TaskTimes:
 
 
 def summed_tasks(parts: Iterable[tuple[Iterable[Sequence[Any]], int]]) -> list[list[Any]]:
-    """Add up the rows of several deltas, each of which comes with the shift of its clock in seconds."""
-    alike: dict[tuple[str, int, str, TaskScope], list[TaskRow]] = defaultdict(list)
+    """Add up this release's rows of several deltas, each of which comes with the shift of its clock in seconds."""
+    alike: dict[tuple[str, int, str, str], list[Sequence[Any]]] = defaultdict(list)
     for rows, shift_s in parts:
-        for row in task_rows(rows, shift_s):
-            alike[row.name, row.second, row.sender, row.scope].append(row)
-    return [
-        [
-            name,
-            second,
-            outcomes_of(row.ends for row in rows),
-            HistogramSum(row.durations for row in rows).histogram().pack(),
-            sender,
-            scope.value,
-            HistogramSum(row.waits for row in rows).histogram().pack(),
-            any(row.is_sampled for row in rows),
-            *filter(None, [sum(row.passed_on for row in rows)]),
-        ]
-        for (name, second, sender, scope), rows in alike.items()
-    ]
+        for row in rows:
+            alike[row[0], row[1] + shift_s, row[4], row[5]].append(row)
+    sums = []
+    for (name, second, sender, scope), rows in alike.items():
+        _, _, ends, durations, _, _, waits, are_sampled, *passed_on = zip_longest(*rows, fillvalue=0)
+        head = name, second, outcomes_of(ends), HistogramSum(durations).histogram().pack(), sender, scope
+        sums.append([*head, HistogramSum(waits).histogram().pack(), any(are_sampled), *map(sum, passed_on)])
+    return sums

@@ -9,6 +9,7 @@ import pytest
 from swarmproof.records.clock import read_clock
 from swarmproof.records.examples.exchange import Exchange
 from swarmproof.records.examples.selection import Selection
+from swarmproof.records.examples.slowest import read_slowest, slow_batches
 from swarmproof.records.examples.stored import MAX_EXAMPLES, MAX_LASTING, Example, read_examples
 from swarmproof.records.examples.writer import ExampleWriter
 from swarmproof.records.run.faults import FaultRecord, append_fault
@@ -50,6 +51,17 @@ def test_a_thousand_workers_fill_one_bounded_file_on_the_masters_clock(tmp_path)
     assert len(run.file("examples.jsonl").read_text().splitlines()) == len(examples) == MAX_EXAMPLES
     assert sum(example.operation == "GET /a" for example in examples) == 3
     assert examples[9].at_ns == now_ns
+
+
+def test_the_slowest_of_a_thousand_workers_are_on_the_masters_clock(tmp_path):
+    run, (now_ns, wall_ns) = RunDirectory(tmp_path), read_clock()
+    writer = ExampleWriter(run)
+    for worker in range(1_000):
+        example = Example("GET /a", worker, Exchange("GET /a"), worker * 7 % 1_000, process=str(worker), is_slow=True)
+        writer.add_slow([*slow_batches([example]), ("damaged",)], [worker, wall_ns])
+    writer.finish()
+    kept = [(example.took_ns, example.process, example.at_ns) for example in read_slowest(run)]
+    assert kept == [(999, "857", now_ns), (998, "714", now_ns), (997, "571", now_ns)]
 
 
 def test_the_last_failure_after_many_faults_finds_room_in_a_full_file(tmp_path):

@@ -75,7 +75,8 @@ class Fleet:
         with contextlib.closing(LatencyLog(self.run.latency_dir / f"{process}.msgpack", process)) as log:
             for second in range(self._seconds):
                 delta = self._delta(second, offset_ns)
-                shipper.add(delta | {"extent": log.append(delta), "examples": ["a private reply"]})
+                private = {"examples": ["a private reply"], "slowest": ["a private request"]}
+                shipper.add(delta | {"extent": log.append(delta)} | private)
                 is_due = (second + number) % 3 == 0 or second == self._seconds - 1
                 yield msgpack.unpackb(msgpack.packb(shipper.take()), strict_map_key=False) if is_due else None
 

@@ -46,8 +46,7 @@ def test_a_long_run_keeps_the_slowest_of_each_name_and_some_of_its_quick_start(r
             for _ in range(100):
                 taken.append(chance.randrange(NS_PER_S if at_s > 120 else NS_PER_MS))
                 wanted += send(name, at_s, taken[-1])
-        for record in take_slow_examples(None, of_all=at_s == 219):
-            selection.add(record)
+        selection.add(take_slow_examples(None, of_all=at_s == 219))
     selection.write(run, is_private=False)
     kept = read_slowest(run)
     assert {name: [one.took_ns for one in examples] for name, examples in slowest_by_name(kept).items()} == {
@@ -69,8 +68,7 @@ def test_each_part_of_a_tick_redacts_one_example_and_later_requests_still_count(
     assert [*(candidates() for _ in prepare_slow_examples()), candidates()] == [4, 3, 2, 1, 0]
     send("GET /a", 100, 3 * NS_PER_MS)
     selection = SlowestSelection()
-    for record in take_slow_examples(None, of_all=False):
-        selection.add(record)
+    selection.add(take_slow_examples(None, of_all=False))
     selection.write(run, is_private=False)
     kept = slowest_by_name(read_slowest(run))
     assert [[one.took_ns // NS_PER_MS for one in kept[name]] for name in ("GET /a", "GET /b")] == [[3, 2, 1], [2, 1]]

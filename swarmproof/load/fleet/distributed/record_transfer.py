@@ -40,6 +40,8 @@ SHIP_BYTES_PER_REPORT = 4 << 20
 #: Deltas kept for a master that cannot be reached: ten minutes of one a second.
 MAX_UNSHIPPED_DELTAS = 600
 
+#: The keys of a delta that may be private, so they must not reach the merged file.
+_PRIVATE = ("examples", "slowest", "split")
 #: The only files at the top level of the run directory that a worker may write.
 _FILES = (BREAKER_FILES,)
 #: Small files go first, so that a backlog of histories does not delay them.
@@ -57,7 +59,7 @@ class Shipper:
         """`token` identifies the test's run directory; see `startup.run_directory.mark`."""
         self._process, self._token = process, token
         self._digests: list[DigestBuilder] = []
-        self._examples: list[Delta] = []
+        self._private: Delta = {}
         self._unshipped_deltas = 0
         self._local: Path | None = None
         self._offsets: dict[str, int] = {}
@@ -78,12 +80,11 @@ class Shipper:
     def add(self, delta: Delta) -> None:
         """Queue a delta for the next report. Above `MAX_UNSHIPPED_DELTAS`, the earlier ones are only in the file."""
         if self._unshipped_deltas >= MAX_UNSHIPPED_DELTAS:
-            self._digests, self._examples, self._unshipped_deltas = [], [], 0
+            self._digests, self._private, self._unshipped_deltas = [], {}, 0
         self._unshipped_deltas += 1
-        for key in ("examples", "split"):  # they may be private, so they must not reach the merged file
+        for key in _PRIVATE:
             if entries := delta.pop(key, None):
-                earlier = self._examples[0] if self._examples else {"operations": {}}
-                self._examples = [earlier | {"clock": delta["clock"], key: earlier.get(key, []) + entries}]
+                self._private |= {"clock": delta["clock"], key: self._private.get(key, []) + entries}
         if extent := delta.pop("extent", None):
             if self._digests and self._digests[-1].can_add(delta, extent):
                 self._digests[-1].add(delta, extent)
@@ -93,11 +94,11 @@ class Shipper:
     def take(self) -> dict[str, Any]:
         """Return and forget the content of the next report.
 
-        It has `digests`, a delta with `examples`, `files` as [name, offset, bytes], the `sizes` sent so far, which
-        reveal a lost report, the `backlog_bytes` that found no room, and the files that were `stopped` by an error.
+        It has `digests`, the `private` keys of their deltas, `files` as [name, offset, bytes], the `sizes` sent so far,
+        which reveal a lost report, the `backlog_bytes` that found no room, and the files `stopped` by an error.
         """
-        of_deltas = {"digests": [digest.pack() for digest in self._digests], "examples": self._examples}
-        self._digests, self._examples, self._unshipped_deltas = [], [], 0
+        of_deltas = {"digests": [digest.pack() for digest in self._digests], "private": self._private}
+        self._digests, self._private, self._unshipped_deltas = [], {}, 0
         files, stopped = self._new_bytes(), stopped_here(self.directory) if self.directory else {}
         sizes = dict(self._offsets) if self._local else {}
         of_files = {"files": files, "sizes": sizes, "backlog_bytes": self._backlog_bytes, "stopped": stopped}

@@ -13,7 +13,7 @@ from locust.env import Environment
 from locust.runners import MasterRunner
 
 from swarmproof.load.locust_adapter.environment.state import EnvironmentState
-from swarmproof.load.locust_adapter.patches import Function, around
+from swarmproof.load.locust_adapter.patches import Function, wrap
 
 #: Gets a worker's id and its message, and returns whether the message is passed on.
 MessageFilter = Callable[[str, Any], bool]
@@ -40,11 +40,14 @@ class MasterMessages:
         """Call `observer` with the worker's id and each such message, just before Locust handles it."""
         self._observers.setdefault(message_type, []).append(observer)
 
-    def dispatch(self, client_id: str, msg: Any, handle_in_locust: MessageObserver) -> None:
-        if all(allows(client_id, msg) for allows in self._filters):
+    def dispatch(self, master: MasterRunner, client_id: str, msg: Any, handle_in_locust: Function) -> None:
+        for allows in self._filters:
+            if not allows(client_id, msg):
+                break
+        else:
             for observer in self._observers.get(msg.type, ()):
                 observer(client_id, msg)
-            handle_in_locust(client_id, msg)
+            handle_in_locust(master, client_id, msg)
         if time.monotonic() > self._yielded_s + YIELD_EVERY_S:
             gevent.sleep(_YIELD_S)
             self._yielded_s = time.monotonic()
@@ -61,9 +64,13 @@ def master_messages(environment: Environment) -> MasterMessages:
 
 @functools.cache
 def _wrap_master() -> None:
-    @around(MasterRunner, "handle_message")
-    def dispatch(handle: Function, self: MasterRunner, client_id: str, msg: Any) -> None:
-        if messages := _MESSAGES.get(self.environment):
-            messages.dispatch(client_id, msg, functools.partial(handle, self))
-        else:
-            handle(self, client_id, msg)
+    def dispatching(handle: Function) -> Function:
+        def handle_message(self: MasterRunner, client_id: str, msg: Any) -> None:
+            if messages := _MESSAGES.get(self.environment):
+                messages.dispatch(self, client_id, msg, handle)
+            else:
+                handle(self, client_id, msg)
+
+        return handle_message
+
+    wrap(MasterRunner, "handle_message", dispatching)

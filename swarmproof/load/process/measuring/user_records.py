@@ -130,8 +130,10 @@ class UserRecords:
     def _write(self, *, is_periodic: bool = False, is_last: bool = False) -> None:
         delta = recorder.flush(is_periodic=is_periodic)
         # They are in no file of this process, since they may be private.
-        if examples := failure_examples.take() + take_slow_examples(self._split, of_all=is_last):
+        if examples := failure_examples.take():
             delta["examples"] = examples
+        if slowest := take_slow_examples(self._split, of_all=is_last):
+            delta["slowest"] = slowest
         if self._split and (rows := self._split.take()):
             delta["split"] = rows
         self._written.append(delta)

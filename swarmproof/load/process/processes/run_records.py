@@ -128,11 +128,16 @@ class RunRecords:
         update_load_info(self.run, LoadInfo(warm_up_end_ns=at_ns))
 
     def add(self, delta: Delta) -> None:
+        self._take_private(delta)
+        self.store.add(delta)
+
+    def _take_private(self, delta: Delta) -> None:
         if "examples" in delta and self._examples:
             self._examples.add(delta.pop("examples"), delta["clock"])
+        if "slowest" in delta and self._examples:
+            self._examples.add_slow(delta.pop("slowest"), delta["clock"])
         if "split" in delta and self._split:
             self._split.add(delta.pop("split"))
-        self.store.add(delta)
 
     def _add_unreported(self, delta: Delta) -> None:
         self.add(delta)
@@ -147,6 +152,7 @@ class RunRecords:
             self.resets.screen(client_id, data)
 
     def _add_worker_report(self, worker: str, report: dict[str, Any]) -> None:
+        self._take_private(report["private"])
         self.health.add_report(worker, report["health"])
         self.offered.add(report["offered"])
         self._little.add(worker, report["little"])

@@ -146,8 +146,6 @@ class WorkerReports:
 
     def _add_latencies(self, worker: str, report: dict[str, Any]) -> None:
         assert self._merger is not None
-        for delta in report["examples"]:
-            self._add(delta)
         if self.unreported.is_salvaged(worker):
             self.salvage()
             return
