@@ -2,6 +2,7 @@
 
     python -m benchmarks.master                                        250 and 1,000 workers, 40 s each
     python -m benchmarks.master --workers 200 --seconds 600 --ours     the wait for the verdict of a long run
+    python -m benchmarks.master --workers 1000 --floor                 also a master that only stores as many records
     python -m benchmarks.master --workers 20 --real 2 20               the replay beside real workers
 
 A few real workers send requests with ten names to a server that counts them, and `benchmarks.replayed_workers` repeats
@@ -33,7 +34,7 @@ from typing import Final
 
 import psutil
 
-from benchmarks.replayed_workers import HOST_NAME, MASTER_FOLDER, Replay
+from benchmarks.replayed_workers import HOST_NAME, MASTER_FOLDER, SPREAD_S, Replay
 from swarmproof.records.measurements.latency import clock_of_run
 from swarmproof.records.measurements.latency.merged_file import MergedLatency
 from swarmproof.records.run_directory import RunDirectory
@@ -60,6 +61,24 @@ class Customer(FastHttpUser):
     @task
     def browse(self):
         self.client.get(f"/page{{random.randrange(10)}}")
+"""
+#: Added to the script of Locust's fleet. Its master stores as many bytes as ours, and reads none of them.
+FLOOR: Final = """
+import os
+from gevent.monkey import get_original
+from locust import events
+
+close = get_original("os", "close")
+
+@events.report_to_master.add_listener
+def send_records(data, **_):
+    data["records"] = random.randbytes({report_bytes})
+
+@events.worker_report.add_listener
+def store_records(client_id, data, **_):
+    descriptor = os.open(client_id, os.O_WRONLY | os.O_APPEND | os.O_CREAT)
+    os.write(descriptor, data["records"])
+    close(descriptor)
 """
 
 
@@ -107,10 +126,10 @@ class Cost:
     counted: int
 
 
-def measure(fleet: Fleet, folder: Path, *, is_ours: bool) -> Cost:
-    """Run one master with its fleet, and leave the logs and the run in `folder`."""
+def measure(fleet: Fleet, folder: Path, *, is_ours: bool, addition: str = "") -> Cost:
+    """Run one master with its fleet, and leave the logs and the run in `folder`. `addition` extends the script."""
     script = SCRIPT.format(host_name=HOST_NAME.decode(), longest_wait_s=2 * USERS_EACH / fleet.rate)
-    (folder / "locustfile.py").write_text(script)
+    (folder / "locustfile.py").write_text(script + addition)
     with socket.create_server(("127.0.0.1", 0)) as listener:
         port = listener.getsockname()[1]
     copies, users = fleet.workers // fleet.real, USERS_EACH * fleet.workers
@@ -198,6 +217,12 @@ def _has_usable_sums(run: RunDirectory) -> bool:
     return bool(clock and MergedLatency(run, clock, list(run.latency_dir.iterdir())).coverage)
 
 
+def _floor_script(fleet: Fleet, ours: Path) -> str:
+    """Return the script's addition for a floor of the run in the folder `ours`."""
+    stored_bytes = sum(path.stat().st_size for path in RunDirectory(ours / "runs" / "latest").latency_dir.iterdir())
+    return FLOOR.format(report_bytes=round(stored_bytes / fleet.workers / fleet.seconds * SPREAD_S["stats"]))
+
+
 def _counted(folder: Path, *, is_ours: bool) -> int:
     if not is_ours:
         return sum(row["num_requests"] for row in json.loads((folder / "locust.json").read_text()))
@@ -230,6 +255,7 @@ def main() -> int:
     parser.add_argument("--rate", type=float, default=20.0, help="requests a second of each worker, at most")
     parser.add_argument("--seconds", type=int, default=40)
     parser.add_argument("--ours", action="store_true", help="skip Locust's master")
+    parser.add_argument("--floor", action="store_true", help="add Locust's master with workers that send it records")
     parser.add_argument("--keep", type=Path, help="leave the logs and runs in this folder")
     given = parser.parse_args()
     fleets = [Fleet(size, real, given.rate, given.seconds) for size in sorted(given.workers) for real in given.real]
@@ -249,6 +275,11 @@ def main() -> int:
                 cost = measure(fleet, folder, is_ours=name == "swarmproof")
                 print(_row(name, fleet, cost, costs.get("Locust")), flush=True)
                 costs[name] = cost
+            if given.floor:
+                addition = _floor_script(fleet, folder)
+                folder = Path(tempfile.mkdtemp(prefix="floor-", dir=given.keep or scratch))
+                cost = measure(fleet, folder, is_ours=False, addition=addition)
+                print(_row("Locust, storing records", fleet, cost, costs.get("Locust")), flush=True)
             print(f"the report was written after {costs['swarmproof'].report_s:.1f} s", file=sys.stderr)
             is_met &= _meets_budgets(fleet, costs["swarmproof"], costs.get("Locust"))
             starts_s[fleet.workers] = costs["swarmproof"].start_s / fleet.workers

@@ -597,7 +597,7 @@ SCENES["measurements"] = Scene(
 
 #: Commands that no scene executes, and who does, or why nobody does.
 ELSEWHERE = {
-    "python -m benchmarks.master --workers 1000": "two minutes; shorter: tests/benchmarks/test_budgets.py",
+    "python -m benchmarks.master --workers 1000 --floor": "three minutes; shorter: tests/benchmarks/test_budgets.py",
     "python -m tests.report.hops.truth": "minutes; tests/report/hops/truth/test_logs.py has its cases",
     "python -m benchmarks.paired --jobs 2": "half an hour; shorter: tests/benchmarks/test_budgets.py",
     "python -m benchmarks.paired --jobs 2 --pages computing --unchanged 8 --slower 4": "ten minutes; as above",
