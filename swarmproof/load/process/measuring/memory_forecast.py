@@ -102,7 +102,8 @@ class MemoryForecast:
     def measure(self, elapsed_s: float, key_operations: int) -> Iterator[None]:
         """Estimate the need of the history so far, in parts (see `time_slices`)."""
         keys, events = self._keys, self._events
-        yield from keys.measure()
+        if key_operations:  # otherwise it would open each worker's empty file
+            yield from keys.measure()
         yield from events.measure()
         needed_bytes = 0.0
         if keys.sample:
