@@ -6,8 +6,7 @@ or several times if they are many, numpy turns them into what would be there if 
 numbers in Locust's tables and the same histograms.
 
 At low rates each is recorded alone, before its event loop looks for the next reply, unless a request is about to be
-due. That takes longer, but nobody waits for it, whereas numpy takes a millisecond for what a second brought, however
-little, in which no reply is read.
+due. That takes longer, but nobody waits for it, whereas numpy takes as long for a few requests as for hundreds.
 
 Whatever did not end well is rare and takes the ordinary way (`client.recording.requests`). Locust's `request` event is
 not fired for what is counted here. Scripted users come here only while nobody but Locust's own statistics listens to
@@ -41,14 +40,10 @@ from swarmproof.records.measurements.latency_recorder import BY_CLIENT
 
 LOOK_EVERY_S: Final = 0.25
 # While no more than this have come from one look to the next, each is recorded alone; so many before each poll.
-FEW_IN_A_LOOK: Final = 500
+FEW_IN_A_LOOK: Final = 100
 FEW: Final = 8
-# A longer backlog shows that the event loop has no idle time. It is left for the next batch, which costs less.
-MAX_BACKLOG: Final = 8 * FEW
-# Above this many in a look, they are recorded only once in each interval. Code that runs once after a sleep finds the
-# processor's caches cold, and is much slower.
-SPARSE_IN_A_LOOK: Final = 100
-GROUP_INTERVAL_NS: Final = int(LOOK_EVERY_S * NS_PER_S) * FEW // FEW_IN_A_LOOK
+# Above this many of one name, numpy costs less than recording each alone.
+MAX_BACKLOG: Final = 5 * FEW
 # Locust's tables and our records are read once a second, and the recorder asks for what there is before that. Only
 # large batches are handed on in between, so that none takes longer than some milliseconds at the highest rates.
 LARGE: Final = 2_500
@@ -164,9 +159,12 @@ class Tally:
 
     def parts(self) -> Iterator[None]:
         """Hand on all that was added. The lists stay the same objects, and take what is added between the parts."""
-        if self.waiting() <= FEW:
-            self.record_few(FEW)
-            return
+        if (left := self.waiting()) <= MAX_BACKLOG:
+            while left > 0 and (recorded := self.record_few(FEW)):
+                left -= recorded
+                yield
+            if left <= 0 or not self.returned:
+                return
         columns = (self.intended, self.call, self.returned, self.counts)
         taken = [column[:] for column in columns]
         lengths_sum, self.lengths_sum = self.lengths_sum, 0
@@ -274,7 +272,6 @@ class Statistics:
         self._before_poll = before_poll(loop, ref=False, priority=-2)
         self._alone = 0  # requests that were recorded alone since the last look
         self._come = 0  # all that had come until then
-        self._group_interval_ns = self._next_group_ns = 0
         recorder.gatherers.add(self)
         environment.events.reset_stats.add_listener(self._on_reset)
         environment.events.spawning_complete.add_listener(self._on_spawned)
@@ -343,27 +340,23 @@ class Statistics:
                 self._before_poll.stop()
             elif not self._before_poll.active:
                 self._before_poll.start(self._record_few)
-        self._group_interval_ns = GROUP_INTERVAL_NS if come - self._come > SPARSE_IN_A_LOOK else 0
-        self._come, self._alone, self._next_group_ns = come, 0, 0
+        self._come, self._alone = come, 0
         self._looks += 1
         if self._looks >= LOOKS_AT_MOST or any(len(tally.returned) >= LARGE for tally in self._tallies.values()):
             self._go_on(self.parts())
 
     def _record_few(self) -> None:
-        now_ns = monotonic_ns()
-        if now_ns < self._next_group_ns or somebody_is_awaited():
+        if somebody_is_awaited():
             return
         backlog = 0
         for tally in self._tallies.values():
             backlog += len(tally.returned)
-        if not 0 < backlog <= MAX_BACKLOG:
+        if not 0 < backlog <= MAX_BACKLOG:  # a longer one shows that the event loop has no idle time
             return
         left = FEW
         for tally in self._tallies.values():
             if left and tally.returned:
                 left -= tally.record_few(left)
-        if 0 < left < FEW:  # otherwise there was nothing to record, or more is waiting
-            self._next_group_ns = now_ns + self._group_interval_ns
         self._alone += FEW - left
         if self._alone > FEW_IN_A_LOOK:
             self._before_poll.stop()

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from time import monotonic_ns
 from typing import Any
+from unittest.mock import patch
 from weakref import WeakSet
 
 import gevent
@@ -13,7 +14,7 @@ from hypothesis import strategies as st
 from locust.env import Environment
 
 from swarmproof.client.recording import statistics
-from swarmproof.client.recording.statistics import FEW, FEW_IN_A_LOOK, SPARSE_IN_A_LOOK, Statistics, Tally
+from swarmproof.client.recording.statistics import FEW, FEW_IN_A_LOOK, MAX_BACKLOG, Statistics, Tally
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RunDirectory
@@ -107,20 +108,10 @@ def test_a_burst_at_a_low_rate_is_recorded_alone_a_few_at_a_time(
     await_in_locusts_table(environment, 4 * FEW + 1)
 
 
-@pytest.mark.parametrize(("before", "waiting"), [(SPARSE_IN_A_LOOK, 0), (SPARSE_IN_A_LOOK + 1, 2)])
-def test_at_medium_rates_they_are_recorded_in_groups(environment, monkeypatch, before, waiting):
-    monkeypatch.setattr(statistics, "LOOK_EVERY_S", 3600)
-    monkeypatch.setattr(statistics, "GROUP_INTERVAL_NS", 3600 * 10**9)
-    gathered, tally = a_tally(environment)
-    add(tally, before)
-    gathered.flush()
-    gathered._look()
-    for _ in range(3):
-        add(tally, 1)
-        gevent.sleep(0.001)
-    assert tally.waiting() == waiting
-    gathered._look()
-    await_in_locusts_table(environment, before + 3)
+def test_a_small_batch_is_recorded_alone_a_few_in_each_part(environment: Environment) -> None:
+    _, tally = a_tally(environment)
+    add(tally, 2 * FEW + 1)
+    assert [in_locusts_table(environment) for _ in tally.parts()] == [FEW, 2 * FEW, 2 * FEW + 1]
 
 
 def test_at_high_rates_they_are_kept_together(environment: Environment, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -183,7 +174,7 @@ def test_one_by_one_they_are_counted_as_together(requests: list[tuple[int, int, 
     """`requests`: response time, how much of it before the call, how many share these times."""
     now_ns = monotonic_ns()
     recorded, tables = [], []
-    for most in (0, 3, FEW):
+    for most, most_alone in ((0, 0), (3, 0), (FEW, 0), (0, MAX_BACKLOG)):
         environment = Environment()
         tally = Tally(environment, "echo", "tcp", "echo", 64)
         for response_ns, waited_ns, count in requests:
@@ -192,8 +183,9 @@ def test_one_by_one_they_are_counted_as_together(requests: list[tuple[int, int, 
         recorder.latency.reset()
         while tally.record_few(most):
             pass
-        for _ in tally.parts():
-            pass
+        with patch.object(statistics, "MAX_BACKLOG", most_alone):
+            for _ in tally.parts():
+                pass
         recorded.append(recorder.latency.take())
         tables.append([_of_table(entry) for entry in (environment.stats.total, *environment.stats.entries.values())])
     assert all(one["operations"] == recorded[0]["operations"] for one in recorded)
@@ -247,28 +239,32 @@ def test_the_loop_has_its_turn_between_the_parts_of_a_batch(
     assert rounds.count(0) > 3, "nobody else had a turn meanwhile"
 
 
-def test_a_batch_that_somebody_leaves_off_with_is_counted_once(environment: Environment, tmp_path: Path) -> None:
+@pytest.mark.parametrize("size", [5 * FEW, MAX_BACKLOG + 1])
+def test_a_batch_that_somebody_leaves_off_with_is_counted_once(
+    environment: Environment, tmp_path: Path, size: int
+) -> None:
     """The ticker of a run is killed at its end, wherever it is."""
     recorder.start(tmp_path, "worker")
     gathered, tally = a_tally(environment)
     for parts_before in range(5):
-        add(tally, FEW + 1)
+        add(tally, size)
         left_off = gathered.parts()
         for _ in range(parts_before):
             next(left_off)
         del left_off
         add(tally, 1)  # meanwhile
     recorder.stop()
-    assert in_locusts_table(environment) == 5 * (FEW + 2)
-    assert LatencyStore.load(RunDirectory(tmp_path)).summary("echo").count == 5 * (FEW + 2)
+    assert in_locusts_table(environment) == 5 * (size + 1)
+    assert LatencyStore.load(RunDirectory(tmp_path)).summary("echo").count == 5 * (size + 1)
 
 
-def test_two_who_hand_on_at_a_time_count_all_once(environment: Environment) -> None:
+@pytest.mark.parametrize("size", [3 * FEW, MAX_BACKLOG])
+def test_two_who_hand_on_at_a_time_count_all_once(environment: Environment, size: int) -> None:
     gathered, tally = a_tally(environment)
-    add(tally, FEW + 3)
+    add(tally, size + 3)
     one = gathered.parts()
     next(one)
-    add(tally, FEW + 4)
+    add(tally, size + 4)
     other = gathered.parts()
     next(other)
     next(one)
@@ -276,7 +272,7 @@ def test_two_who_hand_on_at_a_time_count_all_once(environment: Environment) -> N
         pass
     for _ in other:
         pass
-    assert in_locusts_table(environment) == 2 * FEW + 7
+    assert in_locusts_table(environment) == 2 * size + 7
 
 
 def test_a_batch_that_cannot_be_counted_keeps_no_other_of_its_environment(
@@ -284,8 +280,8 @@ def test_a_batch_that_cannot_be_counted_keeps_no_other_of_its_environment(
 ) -> None:
     gathered, tally = a_tally(environment)
     other = gathered.tally("other", "tcp", "other", 8)
-    add(tally, FEW + 3)
-    add(other, FEW + 5)
+    add(tally, MAX_BACKLOG + 3)
+    add(other, MAX_BACKLOG + 5)
     feed = statistics.feed
 
     def broken_once(*arguments: Any) -> None:
@@ -295,7 +291,7 @@ def test_a_batch_that_cannot_be_counted_keeps_no_other_of_its_environment(
     monkeypatch.setattr(statistics, "feed", broken_once)
     recorder.gather()
     recorder.gather()
-    assert in_locusts_table(environment) == FEW + 5
+    assert in_locusts_table(environment) == MAX_BACKLOG + 5
 
 
 def test_it_looks_by_itself(environment: Environment, monkeypatch: pytest.MonkeyPatch) -> None:
