@@ -38,7 +38,7 @@ GUARDED = {
     "load/locust_adapter/http_clients/unread_replies.py": {"select.POLLIN"},
     "load/locust_adapter/membership/forks.py": {"os.kill", "os.WNOHANG", "signal.SIGKILL"},
     "load/process/preparation/spare.py": {"os.setsid"},
-    "load/scheduling/timing/due_timer.py": {"os.O_CLOEXEC", "os.O_NONBLOCK"},
+    "load/scheduling/timing/due_timer.py": {"os.timerfd_create", "time.CLOCK_MONOTONIC"},
     "protocols/websocket.py": {"os.register_at_fork"},
     "load/tracking/sockets/peer_watch.py": {"select.POLLIN"},
     "load/tracking/sockets/receive_stamps.py": {"socket.CMSG_SPACE"},

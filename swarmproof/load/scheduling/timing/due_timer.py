@@ -11,22 +11,20 @@ That takes CPU, so the timer learns how much earlier this machine needs it, and 
 The timerfd is never read: once it has expired it stays readable, which keeps the loop turning until it is set again.
 """
 
-import ctypes
 import math
 import os
-import sys
+import time
 from collections.abc import Callable
 from time import monotonic_ns
 from typing import Any, Final
 
 from gevent import get_hub
 
-from swarmproof.core.units import NS_PER_MS, NS_PER_S
+from swarmproof.core.units import NS_PER_MS
 from swarmproof.load.scheduling.timing.loop_watchers import before_poll
 from swarmproof.load.tracking.own_lateness import MIN_LATE_NS, own_lateness
 
-_CLOCK_MONOTONIC: Final = 1
-_TFD_TIMER_ABSTIME: Final = 1
+HAS_TIMERFD: Final = hasattr(os, "timerfd_create")
 _READ: Final = 1  # libev's event mask
 
 #: So long before its time the process stays awake, at first and at most.
@@ -48,15 +46,6 @@ def somebody_is_awaited() -> bool:
     return bool(_awake)
 
 
-class _TimerSpec(ctypes.Structure):
-    _fields_ = (
-        ("interval_s", ctypes.c_long),
-        ("interval_ns", ctypes.c_long),
-        ("value_s", ctypes.c_long),
-        ("value_ns", ctypes.c_long),
-    )
-
-
 class DueTimer:
     """Calls `on_due` from gevent's event loop at the time that was set last. One shot; set it again."""
 
@@ -65,7 +54,7 @@ class DueTimer:
         self._loop = get_hub().loop
         self._is_closed = False
         # An event loop that cannot tell when it is about to poll (libuv) has gevent's timers.
-        self._fd = _new_timerfd() if before_poll(self._loop) is not None else -1
+        self._fd = _new_timerfd() if HAS_TIMERFD and before_poll(self._loop) is not None else -1
         self._watcher: Any = None
         self._due_ns = 0  # 0: it is not set
         self._free_ns = 0  # its due time, or when it was set if that is later
@@ -73,8 +62,6 @@ class DueTimer:
         self._lead_ns = AWAKE_NS
         self._paid_until_ns = 0  # before that it does not stay awake again
         if self._fd >= 0:
-            self._spec = _TimerSpec()
-            self._spec_pointer = ctypes.byref(self._spec)
             self._watcher = self._loop.io(self._fd, _READ, priority=self._loop.MAXPRI)
             self._watcher.start(self._on_readable)
 
@@ -150,16 +137,12 @@ class DueTimer:
 
     def _arm(self, wake_ns: int) -> None:
         self._wake_ns = wake_ns
-        self._spec.value_s, self._spec.value_ns = divmod(wake_ns, NS_PER_S)
-        libc.timerfd_settime(self._fd, _TFD_TIMER_ABSTIME, self._spec_pointer, None)
-
-
-# PyDLL keeps the GIL: these calls never block.
-libc: Any = ctypes.PyDLL(None) if sys.platform == "linux" else None
+        os.timerfd_settime_ns(self._fd, flags=os.TFD_TIMER_ABSTIME, initial=wake_ns)
 
 
 def _new_timerfd() -> int:
-    """A timerfd, or -1 where there is none."""
-    if libc is None or not hasattr(libc, "timerfd_create"):
+    """A timerfd, or -1 if the process cannot have one."""
+    try:
+        return os.timerfd_create(time.CLOCK_MONOTONIC, flags=os.TFD_NONBLOCK)
+    except OSError:
         return -1
-    return int(libc.timerfd_create(_CLOCK_MONOTONIC, os.O_NONBLOCK | os.O_CLOEXEC))

@@ -14,7 +14,7 @@ ATTRIBUTES = {
     os: "fork register_at_fork getuid geteuid getgid getegid setsid getpgid killpg nice uname sysconf getloadavg wait "
     "waitid WNOHANG pread pwrite readv writev fdatasync fchmod chown mkfifo statvfs sched_getaffinity sched_yield "
     "sched_setaffinity posix_spawn pidfd_open eventfd O_NONBLOCK O_CLOEXEC O_DIRECTORY O_NOFOLLOW O_SYNC "
-    "O_ACCMODE set_blocking",
+    "O_ACCMODE set_blocking timerfd_create",
     socket: "AF_UNIX SO_REUSEPORT SO_PEERCRED MSG_DONTWAIT MSG_NOSIGNAL CMSG_SPACE TCP_QUICKACK TCP_CORK TCP_INFO",
     select: "epoll poll POLLIN POLLOUT",
     mmap: "MAP_PRIVATE MAP_SHARED MAP_ANONYMOUS PROT_READ PROT_WRITE",

@@ -35,8 +35,8 @@ class Alarm:
 @pytest.fixture(params=["timerfd", "gevent"])
 def alarm(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[Alarm]:
     if request.param == "gevent":
-        monkeypatch.setattr(due_timer, "libc", None)
-    elif due_timer.libc is None:
+        monkeypatch.setattr(due_timer, "HAS_TIMERFD", False)
+    elif not due_timer.HAS_TIMERFD:
         pytest.skip("this system has no timerfd")
     alarm = Alarm()
     yield alarm
@@ -73,7 +73,7 @@ def test_a_closed_timer_is_silent_and_may_be_closed_again(alarm: Alarm) -> None:
     assert alarm.at_ns == []
 
 
-needs_timerfd = pytest.mark.skipif(due_timer.libc is None, reason="this system has no timerfd")
+needs_timerfd = pytest.mark.skipif(not due_timer.HAS_TIMERFD, reason="this system has no timerfd")
 
 
 def turns_while(act: Callable[[], object]) -> int:
