@@ -1,5 +1,8 @@
 """Locust's task loop, with a place to wait before the first task."""
 
+from typing import Any
+
+from locust import User
 from locust.user.task import DefaultTaskSet
 
 from swarmproof.load.locust_adapter.task_starts import current_gate
@@ -8,7 +11,13 @@ from swarmproof.load.locust_adapter.task_starts import current_gate
 class TaskLoop(DefaultTaskSet):
     """A root task set that behaves as Locust's."""
 
+    #: In place of Locust's property, which its loop reads ten times for each task.
+    user: Any = None
     _has_begun = False
+
+    def __init__(self, user: User) -> None:
+        self.user = user
+        super().__init__(user)
 
     def _before_first_task(self) -> None:
         """A subclass may wait here. A wait in `on_start` would count as a part of the user's login."""
