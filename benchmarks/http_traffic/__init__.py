@@ -9,6 +9,6 @@ X25519, ECDSA and AES-128-GCM, without verification or resumption. OpenSSL has i
 A visit is a new user with a new connection, whose certificate is verified, and six GETs. The first sets a cookie.
 
 swarmproof and Locust run the same locustfile, and k6 makes the same checks. Stock Locust has no open loop, so
-`constant_throughput` paces it. Each tool has one core; k6 needs more CPU with think time if it has both. After a warm-
-up, the tool's CPU time is divided by the requests that nginx counted.
+`constant_throughput` paces it. The floor is bare_gets.py. Each tool has one core; k6 needs more CPU with think time if
+it has both. After a warm-up, the tool's CPU time is divided by the requests that nginx counted.
 """

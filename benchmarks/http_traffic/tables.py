@@ -25,7 +25,7 @@ _FOOTPRINT = {
 def costs_table(results: Mapping[str, Mapping[str, Sequence[Cost]]]) -> str:
     """`results[row][tool]` has one cost for each round."""
     tools = [tool for tool in TITLES if any(tool in row for row in results.values())]
-    rivals = [tool for tool in ("k6", "wrk") if tool in tools and "swarmproof" in tools]
+    rivals = [tool for tool in ("k6", "wrk", "floor") if tool in tools and "swarmproof" in tools]
     lines = [
         [
             ROWS[name].title,

@@ -21,6 +21,7 @@ TITLES: Final = {
     "fasthttp": "Locust FastHttpUser",
     "httpuser": "Locust HttpUser",
     "wrk": "wrk",
+    "floor": "Python floor",
 }
 _CLIENTS: Final = {
     "swarmproof": "swarmproof.FastHttpUser",
@@ -63,6 +64,8 @@ class Tool(NamedTuple):
     def can_send(self, traffic: Traffic) -> bool:
         if traffic.listener == "http2":
             return self.name in ("swarmproof", "k6")
+        if self.name == "floor":
+            return traffic.task == "get"
         return self.name != "wrk" or not (traffic.intended_rate or traffic.hops > 1)
 
     @property
@@ -81,6 +84,8 @@ class Tool(NamedTuple):
             return [find(self.program), "run", "--no-usage-report", "--quiet", "--address=", str(HERE / "k6.js")]
         if self.name == "wrk":
             return [self.program, "-t1", f"-c{users}", f"-d{LIMIT_S}", "--timeout=60", f"-s{HERE / 'wrk.lua'}", url]
+        if self.name == "floor":
+            return [self.program, str(HERE / "bare_gets.py")]
         if self.name in ("bare", "minimal"):
             return [self.program, str(HERE / "bare_visits.py"), self.name]
         files = f"{HERE / 'locustfile.py'}" + (f",{HERE / 'sampler.py'}" if self.profile else "")

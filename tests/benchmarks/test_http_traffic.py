@@ -12,9 +12,10 @@ from pathlib import Path
 import pytest
 
 from benchmarks.http_traffic.many_users import read_log
-from benchmarks.http_traffic.measure import Cost, check_counts
+from benchmarks.http_traffic.measure import Cost, check_counts, cost
 from benchmarks.http_traffic.nginx import Counters, serving
 from benchmarks.http_traffic.tables import costs_table
+from benchmarks.http_traffic.tools import Tool
 from benchmarks.http_traffic.traffic import ROWS, VISIT, InvalidRun
 from tests.support.components import require
 
@@ -50,6 +51,13 @@ def test_redirects_large_bodies_and_http2_are_measured(tmp_path: Path) -> None:
     done = benchmark(tmp_path / "runs.json", *arguments)
     assert done.returncode == 0, done.stderr
     assert [run["row"] for run in json.loads((tmp_path / "runs.json").read_text())] == rows
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("row", ["think", "rate"])
+def test_the_floor_does_the_work_of_a_row_and_is_no_faster_than_its_pace(row: str) -> None:
+    require("nginx")
+    assert 0 < cost(Tool("floor"), ROWS[row], 1).per_second < 2 * ROWS[row].intended_rate
 
 
 def test_the_http2_listener_refuses_http1() -> None:
