@@ -3,8 +3,8 @@
 A GET has its own URL and a bearer token, and gets a unique header and a JSON body of about 800 bytes, which the task
 checks. A POST adds a JSON body, a changing header, gzip and a new cookie each time. Large bodies are checked by their
 length and their end. The best case repeats one request for 64 bytes, and checks only the status. TLS is 1.3 with
-X25519, ECDSA and AES-128-GCM, without verification or resumption. OpenSSL has its built-in settings unless
-`OPENSSL_CONF` is set: a system's may cost a second ClientHello, which k6 would not pay.
+X25519, ECDSA and AES-128-GCM, without verification or resumption. Unless `OPENSSL_CONF` is set, OpenSSL offers the same
+key exchanges as k6: other settings may cost a further key or a second ClientHello, which k6 would not pay.
 
 A visit is a new user with a new connection, whose certificate is verified, and six GETs. The first sets a cookie.
 

@@ -30,7 +30,7 @@ _CLIENTS: Final = {
 }
 #: No tool runs longer than this, even if nobody stops it.
 LIMIT_S: Final = 600
-OPENSSL_CONF: Final = os.environ.get("OPENSSL_CONF", os.devnull)
+OPENSSL_CONF: Final = os.environ.get("OPENSSL_CONF", str(HERE / "openssl.cnf"))
 OPENSSL: Final = " ".join(ssl.OPENSSL_VERSION.split()[:2])
 
 

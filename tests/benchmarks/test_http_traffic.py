@@ -1,6 +1,7 @@
 """The HTTP benchmark runs against a real nginx, and gives no figure for a run that did not do its work."""
 
 import json
+import os
 import re
 import ssl
 import subprocess
@@ -15,7 +16,7 @@ from benchmarks.http_traffic.many_users import read_log
 from benchmarks.http_traffic.measure import Cost, check_counts, cost
 from benchmarks.http_traffic.nginx import Counters, serving
 from benchmarks.http_traffic.tables import costs_table
-from benchmarks.http_traffic.tools import Tool
+from benchmarks.http_traffic.tools import HERE, Tool
 from benchmarks.http_traffic.traffic import ROWS, VISIT, InvalidRun
 from tests.support.components import require
 
@@ -24,6 +25,14 @@ WRONG_IDS = """
 from benchmarks.http_traffic import __main__, nginx
 nginx.details = lambda: '''* '"id":-1';'''
 __main__.main()
+"""
+HELLO_BYTES = """
+import ssl
+sent = ssl.MemoryBIO()
+try:
+    ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).wrap_bio(ssl.MemoryBIO(), sent, server_hostname="shop").do_handshake()
+except ssl.SSLWantReadError:
+    print(sent.pending)
 """
 
 
@@ -58,6 +67,12 @@ def test_redirects_large_bodies_and_http2_are_measured(tmp_path: Path) -> None:
 def test_the_floor_does_the_work_of_a_row_and_is_no_faster_than_its_pace(row: str) -> None:
     require("nginx")
     assert 0 < cost(Tool("floor"), ROWS[row], 1).per_second < 2 * ROWS[row].intended_rate
+
+
+def test_openssl_sends_no_post_quantum_key() -> None:
+    """An ML-KEM key alone has 1,184 bytes."""
+    variables = os.environ | {"OPENSSL_CONF": str(HERE / "openssl.cnf")}
+    assert 0 < int(subprocess.check_output([sys.executable, "-c", HELLO_BYTES], env=variables, timeout=60)) < 1_184
 
 
 def test_the_http2_listener_refuses_http1() -> None:
