@@ -33,9 +33,10 @@ AWAKE_NS: Final = 100_000
 SHARE: Final = 8
 #: give or take so many times that come close together.
 AT_ONCE: Final = 16
-# The lead shrinks with each wake-up that was in time and grows with each late one: it settles where nine in ten are.
+# The lead shrinks with each wake-up that was in time and grows with each late one: it settles where three in four
+# are. For nine in ten it would stay awake twice as long, and gain only some microseconds.
 _SHRINK_NS: Final = 200
-_GROW_NS: Final = 9 * _SHRINK_NS
+_GROW_NS: Final = 3 * _SHRINK_NS
 
 
 _awake: set[DueTimer] = set()
