@@ -8,7 +8,6 @@ A step that is as large as a slowdown after a fault needs no test.
 """
 
 import math
-import sys
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import Final, NamedTuple
@@ -54,7 +53,8 @@ class _Fits(NamedTuple):
 
     @property
     def slopes(self) -> _Array:
-        return self.xy / self.xx.clip(min=sys.float_info.epsilon)
+        slopes: _Array = self.xy / np.maximum(self.xx, np.finfo(float).eps)
+        return slopes
 
     def t_values(self, least_scatter: float) -> _Array:
         """Return the slopes in standard errors."""
