@@ -26,6 +26,7 @@ from swarmproof.load.locust_adapter.runtime.logs import redact_logs
 from swarmproof.load.startup.spare_messages import MainCommand
 from swarmproof.supervisor.api.startup import import_quickly
 from swarmproof.targets.runtime.ending import Interrupted
+from swarmproof.targets.runtime.platform_support import require_unix
 from swarmproof.targets.runtime.program import exiting_without_teardown, run_as_program
 lazy from swarmproof.core.redaction import redact_data
 lazy from swarmproof.load.startup.launch import Launch
@@ -102,6 +103,7 @@ class AdjustedPlan:
 
 def main() -> None:
     """Adjust the plan, and run it."""
+    require_unix("the main job")
     _stop_like_locust()
     folder, *arguments = sys.argv[1:]
     reader = CommandReader(MainCommand(folder, arguments))
