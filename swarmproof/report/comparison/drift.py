@@ -59,7 +59,8 @@ class _Fits(NamedTuple):
     def t_values(self, least_scatter: float) -> _Array:
         """Return the slopes in standard errors."""
         scatters = np.sqrt(np.maximum(self.yy - self.slopes * self.xy, 0) / self.freedom)
-        return self.slopes * np.sqrt(self.xx) / np.maximum(scatters, least_scatter)
+        values: _Array = self.slopes * np.sqrt(self.xx) / np.maximum(scatters, least_scatter)
+        return values
 
 
 def has_drifted(values: Sequence[float], figures: int, others: Sequence[float] = ()) -> bool:
