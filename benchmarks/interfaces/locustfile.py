@@ -69,4 +69,4 @@ _TASKS: Final = {"names": browse, "writes": buy, "rows": redeem, "failures": fai
 for _number in range(SIZE if INPUT == "classes" else 1):
     _tasks = [_task(f"step{n}") for n in range(_TASKS_EACH)] if INPUT == "classes" else [_TASKS.get(INPUT, home)]
     _members = {"tasks": _tasks, "wait_time": constant(WAIT_S), "__module__": __name__}
-    globals()[f"Customer{_number}"] = type(FastHttpUser)(f"Customer{_number}", (FastHttpUser,), _members)
+    globals()[f"Customer{_number}"] = type(f"Customer{_number}", (FastHttpUser,), _members)
