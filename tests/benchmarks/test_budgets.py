@@ -19,6 +19,7 @@ RUNS = {
     "envelope_and_f00d": ("--short --only=pipelined", BOUND),
     "failures": ("--rounds=2", r"with an id \| \d"),
     "hops": ("--rows=churn --seconds=20", r"a second \| \d"),
+    "http_traffic.jit": ("--rounds=1 --seconds=1", r"peak memory, MiB \| \d"),
     "http_traffic.paired": (
         "--rows=visit,visit-floor,ledger-fasthttp,keep-fasthttp --rounds=1 --users=20",
         r"20 \(users\)",
