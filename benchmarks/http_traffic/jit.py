@@ -19,7 +19,8 @@ from benchmarks.http_traffic.tables import median_and_range, table
 from benchmarks.http_traffic.tools import Tool
 from benchmarks.http_traffic.traffic import ROWS, Traffic
 
-_RATE: Final = 5_000
+#: A slow machine keeps up with this too.
+_RATE: Final = 1_000
 
 
 def measure(tool: Tool, seconds: float) -> dict[str, float]:
