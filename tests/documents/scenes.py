@@ -450,7 +450,7 @@ MEASURED = (
     "benchmarks.judge",
     "benchmarks.long_history",
     "benchmarks.interfaces --worst 12",
-    "benchmarks.short_run",
+    "benchmarks.short_run --rounds 3",
     "benchmarks.capacity 50 visitors visitors-login tasks-login --against ../swarmproof-0.7.0 --jobs 3",
     "tests.judge.agreement --histories 28000",
     "tests.judge.outages.simulator published 1000 --model",
