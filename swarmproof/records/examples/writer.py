@@ -6,9 +6,9 @@ request name and status also keeps its first failure after a heal, and its last 
 
 import contextlib
 import json
-import zlib
+from collections.abc import Callable, Iterator
 from dataclasses import replace
-from typing import Any, Final
+from typing import Any
 
 from swarmproof.records.clock import Reading, read_clock, shift_ns
 from swarmproof.records.examples.selection import Selection, Words, words_of
@@ -18,14 +18,15 @@ from swarmproof.records.run.faults import FaultPeriod, read_faults
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import FAULTS_JSONL, RunDirectory
 
-#: An error must not cost the latencies of the same report.
-_ERRORS: Final = (OSError, ValueError, LookupError, TypeError, zlib.error)
 #: The time of a fault, a request name without ids or an exception's place, and a status.
 _Kind = tuple[int, Words | str, str]
 
 
 class ExampleWriter:
-    def __init__(self, run: RunDirectory) -> None:
+    """Unexpected errors go to `on_error`, because they must not cost the latencies of the same report."""
+
+    def __init__(self, run: RunDirectory, on_error: Callable[[Exception], None]) -> None:
+        self._on_error = on_error
         self._is_private = read_run_info(run).stored_plan.private_logs
         self._path = run.file(PRIVATE_EXAMPLES if self._is_private else EXAMPLES_JSONL)
         self._run, self._selection, self._slowest = run, Selection(), SlowestSelection()
@@ -41,22 +42,30 @@ class ExampleWriter:
         self._read_faults()
         own_clock = read_clock()
         for record in records:
-            with contextlib.suppress(*_ERRORS):
+            with self._reporting_errors():
                 self._add(record, int(record["at_ns"]) + shift_ns(clock, own_clock))
 
     def add_slow(self, batches: list[SlowBatch], clock: Reading) -> None:
-        with contextlib.suppress(*_ERRORS):
+        with self._reporting_errors():
             self._slowest.add(batches, shift_ns(clock, read_clock()))
 
     def finish(self) -> None:
         """Write the last failures and the slowest requests, once the load has ended."""
-        with contextlib.suppress(*_ERRORS):
+        with self._reporting_errors():
             self._slowest.write(self._run, is_private=self._is_private)
         while self._latest and self._latest_room:
             self._latest_room -= 1
             _, (record, at_ns) = self._latest.popitem()
-            with contextlib.suppress(*_ERRORS):
+            with self._reporting_errors():
                 self._write(record, at_ns)
+
+    @contextlib.contextmanager
+    def _reporting_errors(self) -> Iterator[None]:
+        try:
+            with contextlib.suppress(OSError):  # no verdict depends on an example
+                yield
+        except Exception as error:
+            self._on_error(error)
 
     def _add(self, record: dict[str, Any], at_ns: int) -> None:
         operation, status = record["operation"], record["status"]
@@ -88,4 +97,4 @@ class ExampleWriter:
     def _write(self, record: dict[str, Any], at_ns: int) -> None:
         example = replace(Example.from_json(record), at_ns=at_ns)
         with self._path.open("ab") as file:
-            file.write(json.dumps(example.to_json(), ensure_ascii=False).encode() + b"\n")
+            file.write(json.dumps(example.to_json(), ensure_ascii=False).encode(errors="backslashreplace") + b"\n")

@@ -42,7 +42,8 @@ def test_a_late_reason_finds_room(kind):
 
 def test_a_thousand_workers_fill_one_bounded_file_on_the_masters_clock(tmp_path):
     run, random, (now_ns, wall_ns) = RunDirectory(tmp_path), Random(1), read_clock()
-    writer = ExampleWriter(run)
+    errors = []
+    writer = ExampleWriter(run, errors.append)
     for worker in range(1_000):
         common = Example("GET /a", worker, Exchange("GET /a", "500", "pool exhausted"))
         unique = Example(f"GET /{name(random)}", worker, Exchange("GET /b", "500", name(random)))
@@ -51,22 +52,25 @@ def test_a_thousand_workers_fill_one_bounded_file_on_the_masters_clock(tmp_path)
     assert len(run.file("examples.jsonl").read_text().splitlines()) == len(examples) == MAX_EXAMPLES
     assert sum(example.operation == "GET /a" for example in examples) == 3
     assert examples[9].at_ns == now_ns
+    assert [type(error) for error in errors] == [KeyError] * 1_000
 
 
 def test_the_slowest_of_a_thousand_workers_are_on_the_masters_clock(tmp_path):
     run, (now_ns, wall_ns) = RunDirectory(tmp_path), read_clock()
-    writer = ExampleWriter(run)
+    errors = []
+    writer = ExampleWriter(run, errors.append)
     for worker in range(1_000):
         example = Example("GET /a", worker, Exchange("GET /a"), worker * 7 % 1_000, process=str(worker), is_slow=True)
         writer.add_slow([*slow_batches([example]), ("damaged",)], [worker, wall_ns])
     writer.finish()
     kept = [(example.took_ns, example.process, example.at_ns) for example in read_slowest(run)]
     assert kept == [(999, "857", now_ns), (998, "714", now_ns), (997, "571", now_ns)]
+    assert [type(error) for error in errors] == [ValueError] * 1_000
 
 
 def test_the_last_failure_after_many_faults_finds_room_in_a_full_file(tmp_path):
     run, random = RunDirectory(tmp_path), Random(1)
-    writer = ExampleWriter(run)
+    writer = ExampleWriter(run, pytest.fail)
     for number in range(30):
         at_ns = 100 * number
         append_fault(run, FaultRecord(number, "kill", "db", requested_ns=at_ns, took_effect=True, healed_ns=at_ns + 50))
@@ -90,7 +94,9 @@ def test_damaged_lines_are_skipped(tmp_path):
     run = RunDirectory(tmp_path)
     assert read_examples(run) == []
     run.file("examples.jsonl").write_bytes(b'[]\n\xff\n{"format": 2}\n{"reply": null}\n')
-    ExampleWriter(run).add([Example("GET /", 1, Exchange("GET /", reply="\x1b")).to_json()], read_clock())
+    ExampleWriter(run, pytest.fail).add(
+        [Example("GET /\ud800", 1, Exchange("GET /", reply="\x1b")).to_json()], read_clock()
+    )
     assert [example.exchange.reply for example in read_examples(run)] == ["\\x1b"]
 
 

@@ -30,6 +30,7 @@ from swarmproof.load.process.processes.load_end import LoadEnd
 from swarmproof.load.process.processes.statistics_reset import StatisticsResets
 from swarmproof.load.process.processes.worker_reports import WorkerReports
 from swarmproof.load.script.request_errors import request_errors
+from swarmproof.load.tracking.internal_errors import internal_errors
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.breakdown.split import SplitWriter
 from swarmproof.records.clock import read_clock
@@ -106,7 +107,7 @@ class RunRecords:
             info |= RunInfo(has_default_limit=True)
         update_run_info(run, info)
         self._progress = ProgressWriter(run)
-        self._examples = ExampleWriter(run)
+        self._examples = ExampleWriter(run, internal_errors.add_and_log)
         header = own_option(environment.parsed_options, "split_by")
         self._split = SplitWriter(header) if header else None
         if self.loading:
