@@ -10,7 +10,6 @@ from swarmproof.records.exports import write_exports
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError, write_atomically
 from swarmproof.records.storage.replacing import replacing, write_output
 from swarmproof.report import print_report
-from swarmproof.report.causes.overload import examine_overload
 from swarmproof.report.comparison.change import read_change
 from swarmproof.report.comparison.outputs.console import comparison_lines, trend_lines
 from swarmproof.report.comparison.outputs.markdown import comparison_markdown, trend_markdown
@@ -45,7 +44,7 @@ def _report_run(run: RunDirectory, printer: Printer, markdown: Path | None) -> b
     """Return whether there was an error of ours."""
     contents = read_contents(run)
     if markdown is not None:
-        _write(markdown, _markdown_of(contents), "--markdown")
+        _write(markdown, run_markdown(contents), "--markdown")
     try:
         with replacing(run.path) as new:
             draft_missing_losses(contents, new)
@@ -72,7 +71,7 @@ def _report_trend(
         for contents in map(read_contents, runs):
             yield contents
             if markdown is not None:
-                summaries.append(_markdown_of(contents))
+                summaries.append(run_markdown(contents))
             errors.append(contents.has_own_error)
 
     trend = result_of_trend(one_at_a_time(), with_changes=as_json)
@@ -83,11 +82,6 @@ def _report_trend(
     else:
         _show_trend(trend, runs, printer, html)
     return any(errors)
-
-
-def _markdown_of(contents: Contents) -> str:
-    examine_overload(contents)
-    return run_markdown(contents)
 
 
 def renew_exports(run: RunDirectory, printer: Printer) -> None:

@@ -37,7 +37,6 @@ from swarmproof.records.run_directory import (
 )
 from swarmproof.records.storage.replacing import EARLIER, replacing, set_aside
 from swarmproof.records.storage.salvage import SalvagedRun
-from swarmproof.report.causes.overload import examine_overload
 from swarmproof.report.contents import Contents, read_contents
 from swarmproof.report.junit import render_junit, write_junit
 from swarmproof.report.pages.html import write_html
@@ -118,13 +117,11 @@ def judge_and_publish(
     unstored = _store(run, verdict, problems)
     problems += unstored
     contents = read_contents(run, verdict if unstored else None, loader=loader)
+    problems += [problem for problem in contents.problems if problem not in problems]
     contents.problems = problems
     if verdict is None:
         contents.verdict = {}
-    examine_overload(contents)
-    if contents.has_own_error:
-        _store(run, verdict, problems)
-    if failed := _write_reports(contents) or _write_summary(contents, markdown):
+    if (failed := _write_reports(contents) or _write_summary(contents, markdown)) or contents.has_own_error:
         problems += failed
         _store(run, verdict, problems)  # the files that can be written must show this harness error too
         _write_reports(contents)

@@ -5,7 +5,7 @@ import csv
 import os
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final
 
@@ -58,7 +58,8 @@ from swarmproof.report.elections.measuring import Election, measure_elections
 from swarmproof.report.failures import Failure, failures_of
 from swarmproof.report.json_values import mapping
 from swarmproof.report.numbers import count, duration
-from swarmproof.report.overload.detection import Overload, overload_at_peak
+from swarmproof.report.overload.detection import overload_at_peak
+from swarmproof.report.overload.wording import ShownOverload, describe_overload
 from swarmproof.report.result import Result, result_of
 from swarmproof.report.stored_verdict import Counterexample, StoredVerdict
 lazy from swarmproof.judge.case import Case
@@ -118,7 +119,7 @@ class Contents:
     _changes: ChangeTable | None = field(default=None, init=False)
     _breakdown: Breakdown | None = field(default=None, init=False)
     _elections: list[Election] | None = field(default=None, init=False)
-    _overload: tuple[Overload | None] | None = field(default=None, init=False)
+    _overload: ShownOverload | None = field(default=None, init=False)
 
     def use_verdict(self, verdict: Verdict) -> None:
         """Show this verdict in place of the stored one."""
@@ -192,22 +193,17 @@ class Contents:
         return self._elections
 
     @property
-    def overload(self) -> Overload | None:
+    def overload(self) -> ShownOverload:
         """The overload at the highest load, if the response times show one. It is kept, like `changes`."""
         if self._overload is None:
-            self._overload = (None,)
-            with self.noting_overload_errors():
+            self._overload = ShownOverload()
+            try:
                 whole = self.with_warm_up or self.latency.whole_run
-                self._overload = (overload_at_peak(whole, self.info.load, self.faults),)
-        return self._overload[0]
-
-    @contextlib.contextmanager
-    def noting_overload_errors(self) -> Iterator[None]:
-        """The verdict must be shown even if the line `overload` cannot."""
-        try:
-            yield
-        except Exception as error:
-            self.add_own_error(bug_text(error, "the overload check"))
+                if found := overload_at_peak(whole, self.info.load, self.faults):
+                    self._overload = describe_overload(found, self.info, self.stored)
+            except Exception as error:  # the verdict must still be shown
+                self.add_own_error(bug_text(error, "the overload check"))
+        return self._overload
 
     @property
     def raised_calls(self) -> int:
@@ -365,6 +361,7 @@ def read_contents(
     if ending := _why_unfinished(contents):
         contents.notes.insert(0, ending)
         contents.is_unfinished = True
+    _ = contents.overload  # an error in it must be known before the result is shown
     return contents
 
 

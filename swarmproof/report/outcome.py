@@ -26,7 +26,6 @@ from swarmproof.records.run_directory import (
 )
 from swarmproof.records.storage.formats import check_run_formats
 from swarmproof.records.storage.replacing import Kept, Replacement, replacing, write_output
-from swarmproof.report.causes.overload import examine_overload
 from swarmproof.report.contents import BROKEN, Contents, read_contents
 from swarmproof.report.json_values import mapping
 from swarmproof.report.result import result_of
@@ -51,7 +50,6 @@ EXPORT_NAME = "history.jsonl"
 
 def draft_reports(contents: Contents, new: Replacement) -> None:
     """Write report.html and junit.xml. Errors: OSError."""
-    examine_overload(contents)
     contents.result_folders.append(new.drafts)
     write_junit(new.drafts, contents)
     write_html(new.drafts, contents)
@@ -154,9 +152,8 @@ def check_path(
         contents = (
             read_contents(run, verdict, loader=loader, amended=amended) if path.is_dir() else _of_history(verdict)
         )
-        examine_overload(contents)
-        exit_code = worst(exit_code, EXIT_HARNESS) if contents.has_own_error else exit_code
         _show(verdict, contents, printer, with_report=path.is_dir() and not (claims or amended))
+        exit_code = worst(exit_code, EXIT_HARNESS) if contents.has_own_error else exit_code
         warnings += [kept.text] if kept else []
     for sentence in filter(None, [*warnings, unlisted]):
         printer.warn(sentence)

@@ -42,7 +42,6 @@ from swarmproof.records.run.observations import DAMAGED_RECORDS
 from swarmproof.records.run.phases import DEADLINE, FAULTS
 from swarmproof.report.advice.next_steps import completed, steps_of, with_overload
 from swarmproof.report.advice.suggestions import suggestion
-from swarmproof.report.causes.overload import overload_line
 from swarmproof.report.causes.slowest import limit_example_text
 from swarmproof.report.causes.split import split_text
 from swarmproof.report.contents import Contents
@@ -192,7 +191,7 @@ class _Writer:
         remarks = tuple(remarks_of(self._contents, result, untold, details))
         waiting = waiting_of(self._contents)
         where = (redact(waiting_text(waiting)), waiting.service, waiting.place) if waiting else ("", "", "")
-        causes = limit_example_text(self._contents), split_text(self._contents.run), overload_line(self._contents)
+        causes = limit_example_text(self._contents), split_text(self._contents.run), self._contents.overload.text
         return Summary(result.shown_headline, result.colour, redact(reason), rows, steps, remarks, *where, *causes)
 
     def _state(self, finding: Finding) -> str:

@@ -18,7 +18,7 @@ from swarmproof.judge.questions import LIMITS, RECOVERY
 from swarmproof.records.derived.reach import Server
 from swarmproof.records.run.invocation import Way
 from swarmproof.report.advice.suggestions import NOTHING_TO_FIX
-from swarmproof.report.causes.overload import explained_steps, overload_advice
+from swarmproof.report.causes.overload import explained_steps
 from swarmproof.report.causes.slowest import with_slowest
 from swarmproof.report.contents import Contents
 from swarmproof.report.hops.advice import advice_for
@@ -79,7 +79,7 @@ def with_overload(steps: Sequence[str], contents: Contents) -> list[str]:
 
     A step stays if the line `waiting` turns it into advice about a service.
     """
-    if not (advice := overload_advice(contents)) or (decision := contents.result.decision) is None:
+    if not (advice := contents.overload.advice) or (decision := contents.result.decision) is None:
         return list(steps)
     advised, for_service = _advised(decision, contents)
     replaced = explained_steps(contents, decision) - ({advised} if for_service else set())

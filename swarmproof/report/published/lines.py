@@ -13,7 +13,7 @@ from swarmproof.judge.kinds import FAILURE_LIMIT, RECOVERY_LIMIT, THRESHOLDS
 from swarmproof.judge.questions import DATA, FAILING, INVALID, MISSED, NOTED, RECOVERY, REPLIES, TEST, UNKNOWN, VALID
 from swarmproof.judge.verdict import NOTHING_CLAIMED
 from swarmproof.records.run.faults import FaultRecord
-from swarmproof.report.causes.overload import explained_steps, overload_advice, overload_line
+from swarmproof.report.causes.overload import explained_steps
 from swarmproof.report.contents import Contents
 from swarmproof.report.failures import MOST_ROWS, request_failures
 from swarmproof.report.hops.advice import advice_for
@@ -82,7 +82,7 @@ def answer_lines(contents: Contents) -> list[Line]:
     lines = [("verdict", f"{result.shown_headline}   {main_reason(result, stored)}")]
     if stored.amendments.marks or stored.amendments.tolerate or stored.amendments.thresholds:
         lines.append(("note", "this is the result with later marks or other options, and not the stored one"))
-    if overload := overload_line(contents):
+    if overload := contents.overload.text:
         lines.append(("overload", overload))
     if waiting := waiting_of(contents):
         lines.append(("waiting", public(waiting_text(waiting))))
@@ -92,7 +92,7 @@ def answer_lines(contents: Contents) -> list[Line]:
     lines += _first([("limit", limit_text(limit)) for limit in limits])
     lines += [("limit", ABORTED)] * bool(stored.check(THRESHOLDS).limits.aborted)
     if result.decision:
-        steps = [waiting_advice(contents), overload_advice(contents)]
+        steps = [waiting_advice(contents), contents.overload.advice]
         explained = explained_steps(contents, result.decision)
         steps += [Problem.of(found).next_step for found in result.decision.problems if found.next_step not in explained]
         lines += [("next", public(step)) for step in dict.fromkeys(steps) if step]

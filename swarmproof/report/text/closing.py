@@ -10,7 +10,6 @@ from swarmproof.judge.answers import Value
 from swarmproof.judge.kinds.spelling import QUOTED
 from swarmproof.records.run_directory import ORIGINALS_PREFIX
 from swarmproof.report.advice.next_steps import completed
-from swarmproof.report.causes.overload import overload_advice, overload_line
 from swarmproof.report.causes.split import split_text
 from swarmproof.report.contents import Contents
 from swarmproof.report.names import with_short_names
@@ -69,9 +68,9 @@ def load_test_lines(contents: Contents, records: str) -> list[Line]:
 
 def overload_remarks(contents: Contents) -> list[Remark]:
     """Return the line `overload` and its next step, for a test without a verdict."""
-    if not (text := overload_line(contents)):
+    if not (text := contents.overload.text):
         return [Remark("error", problem) for problem in contents.problems]
-    (step,) = completed([overload_advice(contents)], contents)
+    (step,) = completed([contents.overload.advice], contents)
     return [Remark("overload", text), Remark("next", redact(step))]
 
 

@@ -2,6 +2,7 @@
 
 import pytest
 
+from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.report.summary import summary_of
 from swarmproof.report.topics import waiting
 from tests.report.hops.run_contents import contents_of
@@ -47,7 +48,15 @@ def test_messages_that_expect_no_reply_are_no_waiting_calls(tmp_path, run, has_s
     assert bool(summary_of(contents).waiting) == is_shown
 
 
-def test_an_error_in_the_search_is_shown_and_changes_no_result(tmp_path, monkeypatch):
+def test_an_error_in_the_search_is_no_pass(tmp_path, monkeypatch):
+    contents = contents_of(tmp_path, {"p95": "< 5s"})
+    assert contents.result.exit_code == 0
+    monkeypatch.setattr(waiting, "stored_limits", lambda *_: 1 / 0)
+    assert ZeroDivisionError.__name__ in summary_of(contents).waiting
+    assert contents.result.exit_code == EXIT_HARNESS
+
+
+def test_an_error_in_the_search_is_shown_and_changes_no_failure(tmp_path, monkeypatch):
     contents = contents_of(tmp_path, {"p95": "< 500ms"})
     before = summary_of(contents)
     monkeypatch.setattr(waiting, "find_waiting", lambda *_: 1 / 0)

@@ -1,15 +1,17 @@
 """Every output has the line `overload` and its next step, and the result stays as it is."""
 
+from dataclasses import replace
+
 import pytest
 
 from swarmproof.commands.runs import report_runs
 from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.judge import judge
 from swarmproof.report import contents as contents_module
-from swarmproof.report.causes import overload as wording
 from swarmproof.report.conclusion import conclude
 from swarmproof.report.contents import read_contents
 from swarmproof.report.outcome import check_path
+from swarmproof.report.overload import wording
 from swarmproof.report.published.lines import answer_lines
 from swarmproof.report.summary import summary_of
 from swarmproof.report.text.closing import WIDTH, load_test_lines, summary_lines
@@ -26,13 +28,13 @@ def contents_of(folder, server, thresholds):
     simulation.write(run)
     contents = read_contents(run, judge(run))
     contents.latency.evidence.load = simulated.evidence.load
-    return contents
+    return replace(contents)  # without the overload that was found when it was read
 
 
 def test_the_next_step_of_a_missed_limit_is_the_capacity(tmp_path):
     contents = contents_of(tmp_path, Server(0.1), {"p95": "< 500ms"})
     summary, published = summary_of(contents), answer_lines(contents)
-    assert f"{contents.overload.per_s:.1f} requests/s" in summary.overload
+    assert f"{contents.overload.found.per_s:.1f} requests/s" in summary.overload
     assert ("overload", summary.overload) in published
     for (step,) in summary.next_steps, [text for label, text in published if label == "next"]:
         assert ("swarmproof capacity" in step, "server's log" in step) == (True, False)
@@ -70,7 +72,7 @@ def test_a_fixed_delay_keeps_the_search_in_the_log(tmp_path):
 )
 def test_an_error_is_shown_beside_the_verdict_and_is_no_pass(tmp_path, monkeypatch, capsys, module, name, thresholds):  # noqa: PLR0917
     contents = contents_of(tmp_path, Server(0.1), thresholds)
-    run, found = contents.run, contents.overload
+    run, found = contents.run, contents.overload.found
     monkeypatch.setattr(contents_module, "overload_at_peak", lambda *_: found)  # the files lack the users
     monkeypatch.setattr(module, name, lambda *_: 1 / 0)
     for command in (
