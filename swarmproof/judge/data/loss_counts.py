@@ -75,15 +75,9 @@ class Losses:
     #: Additions to the Check's `not_checked`.
     not_checked: tuple[str, ...] = ()
     #: The lost writes, if the history shows which they are: (key or value, sent, acknowledged), in nanoseconds.
-    missing: list[tuple[Any, int, int]] = field(default_factory=list)
-    #: Further ones, from `add_missing`.
-    _described: list[LostWrite] = field(default_factory=list, init=False, repr=False)
+    missing: list[tuple[Any, int, int] | LostWrite] = field(default_factory=list)
     #: What `may_hide` has put into `undecided`, with its advice.
     _hidden: Message | None = field(default=None, init=False, repr=False, compare=False)
-
-    def add_missing(self, writes: Iterable[LostWrite]) -> None:
-        """Name lost writes of which more is known than `missing` can hold."""
-        self._described += writes
 
     def may_hide(self, losses: str, advice: str, *, is_foreign: bool = False) -> None:
         """Note that the writes were chosen so that no read could show these `losses`.
@@ -111,7 +105,7 @@ class Losses:
         if finding.effect != UNKNOWN:
             writes = replace(writes, lost=self.lost, duplicated=self.duplicated, is_lower_bound=self._bound)
             evidence |= {"lost_writes": self.lost, "duplicated_writes": self.duplicated, "lost_at_least": self._bound}
-        named = [*self._described, *starmap(LostWrite, self.missing)] if self.lost else []
+        named = list(starmap(LostWrite, self.missing)) if self.lost else []
         if named:
             writes = replace(writes, listed=LostWriteList(sorted(named, key=attrgetter("acknowledged_ns"))))
         elif self.lost:

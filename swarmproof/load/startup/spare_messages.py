@@ -5,6 +5,8 @@ with whatever Locust printed, `ANSWER_MARK` and a line with an `Answer`. After n
 with `FORK_MARK` and a `ForkedJob`, which it answers likewise. The rest of its input is the job.
 """
 
+import json
+from collections.abc import Callable, Iterable
 from typing import Any, Final, NamedTuple
 
 ANSWER_MARK: Final = b"\0answer "
@@ -32,3 +34,13 @@ class Answer(NamedTuple):
     #: The fields of `swarmproof.commands.main_job.MainJob`; None if there is only the `exit_code` of the copy.
     job: dict[str, Any] | None
     exit_code: int
+
+
+def read_answer(lines: Iterable[bytes], show: Callable[[bytes], object]) -> Answer | None:
+    """Pass what Locust has printed to `show`, and return the answer that follows. None if the spare has ended."""
+    for line in lines:
+        text, mark, rest = line.partition(ANSWER_MARK)
+        show(text)
+        if mark:
+            return Answer(*json.loads(rest))
+    return None

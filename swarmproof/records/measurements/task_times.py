@@ -138,7 +138,8 @@ def summed_tasks(parts: Iterable[tuple[Iterable[Sequence[Any]], int]]) -> list[l
     alike: dict[tuple[str, int, str, str], list[Sequence[Any]]] = defaultdict(list)
     for rows, shift_s in parts:
         for row in rows:
-            alike[row[0], row[1] + shift_s, row[4], row[5]].append(row)
+            name, second, _, _, sender, scope = row[:6]
+            alike[name, second + shift_s, sender, scope].append(row)
     sums = []
     for (name, second, sender, scope), rows in alike.items():
         _, _, ends, durations, _, _, waits, are_sampled, *passed_on = zip_longest(*rows, fillvalue=0)

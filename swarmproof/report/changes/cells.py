@@ -1,5 +1,6 @@
 """The table of changes as text, for the page and for Markdown."""
 
+import re
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from typing import Final, NamedTuple
@@ -12,6 +13,7 @@ from swarmproof.report.changes.table import ChangeTable, Figures, Row
 from swarmproof.report.numbers import ABOUT, AT_LEAST, count, duration, rate
 
 TAGS: Final = {Kind.TASK: "task", Kind.PUSH: "push", Kind.INTERVALS: "push interval"}
+_PERCENTILE: Final = re.compile(r"p[\d.]+")
 _OF_SAMPLES: Final = f"{ABOUT} and {AT_LEAST} mark task times that come from a sample."
 _OF_SECONDS: Final = "Phases consist of whole seconds, so the figures during a fault are estimates."
 
@@ -46,8 +48,6 @@ class _Group(NamedTuple):
     title: str
     text: Callable[[Figures], str]
     measure: Measure | None = None
-    #: For `with_mark`.
-    mark: str = ""
 
 
 def time_text(time_us: float | None) -> str:
@@ -64,8 +64,9 @@ def share_text(share: float) -> str:
     return "<1%" if 0 < share < 0.01 else ">99%" if 0.99 < share < 1 else f"{share:.0%}"
 
 
-def with_mark(row: Row, mark: str, text: str) -> str:
+def with_mark(row: Row, column: str, text: str) -> str:
     """Put the mark of its column before the text of a cell, if the row's times come from a sample."""
+    mark = AT_LEAST if column == "max" else ABOUT if _PERCENTILE.fullmatch(column) else ""
     return mark + text if row.is_sampled and text != "–" else text
 
 
@@ -90,11 +91,11 @@ def grid_of(table: ChangeTable) -> Grid:
         title = "failed or unknown" if any(figures.unknown for figures in every) else "failed"
         groups.append(_Group(title, lambda figures: count(figures.errors) if figures.count else "–", Measure.FAILURES))
     if any(figures.p50_us for figures in every):
-        groups.append(_Group("p50", lambda figures: time_text(figures.p50_us), Measure.MEDIAN, ABOUT))
+        groups.append(_Group("p50", lambda figures: time_text(figures.p50_us), Measure.MEDIAN))
     if any(sum(not figures.p99_us for figures in row.phases.values()) < len(row.phases) / 2 for row in table.rows):
-        groups.append(_Group("p99", lambda figures: time_text(figures.p99_us), mark=ABOUT))
+        groups.append(_Group("p99", lambda figures: time_text(figures.p99_us)))
     if any(figures.max_us for figures in every):
-        groups.append(_Group("max", lambda figures: time_text(figures.max_us), Measure.WAITS, AT_LEAST))
+        groups.append(_Group("max", lambda figures: time_text(figures.max_us), Measure.WAITS))
     rows = _without_repeating_tasks(table.rows)
     note = f"{_OF_SECONDS} {note_on_samples(rows)}".rstrip()
     return Grid([group.title for group in groups], list(table.phases_s), [_line(row, groups) for row in rows], note)
@@ -129,7 +130,7 @@ def _line(row: Row, groups: list[_Group]) -> Line:
     worse = {(change.measure, change.phase) for change in row.changes}
     cells = [
         [
-            Cell(with_mark(row, group.mark, group.text(figures)), (group.measure, phase) in worse)
+            Cell(with_mark(row, group.title, group.text(figures)), (group.measure, phase) in worse)
             for phase, figures in row.phases.items()
         ]
         for group in groups

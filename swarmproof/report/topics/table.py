@@ -15,7 +15,7 @@ from swarmproof.records.measurements.request_names import is_folded
 from swarmproof.records.measurements.roles import Role
 from swarmproof.report.changes.detection import FACTOR, NOTICEABLE_US
 from swarmproof.report.names import short_name
-from swarmproof.report.numbers import ABOUT, AT_LEAST, count, rate, some, times_of
+from swarmproof.report.numbers import count, rate, some, times_of
 from swarmproof.report.topics.generator import lateness_text
 from swarmproof.report.topics.worst_rows import GLANCE_ROWS, badness, in_reading_order, worst_names
 
@@ -23,8 +23,6 @@ COLUMNS: Final = (
     "operation", "count", "failed", "unknown", "rate/s", "p50", "p90", "p95", "p99", "p99.9", "p99.99", "max"
 )  # fmt: skip
 _PERCENTS: Final = (50, 90, 95, 99, 99.9, 99.99)
-#: By column, what marks a time that comes from a sample.
-SAMPLE_MARKS: Final = {f"p{percent}": ABOUT for percent in _PERCENTS} | {"max": AT_LEAST}
 _CELL: Final = 9
 #: The table and the summary then fit on one tall screen.
 MAX_ROWS: Final = 30

@@ -9,7 +9,7 @@ from swarmproof.report.changes.cells import TAGS, Cell, Grid, Line, note_on_samp
 from swarmproof.report.changes.samples import Phases
 from swarmproof.report.changes.subjects import Kind, times_of_subject
 from swarmproof.report.changes.table import ChangeTable, Row
-from swarmproof.report.topics.table import SAMPLE_MARKS, supported_table, total_row
+from swarmproof.report.topics.table import supported_table, total_row
 from swarmproof.report.topics.worst_rows import badness, in_reading_order
 
 
@@ -49,8 +49,7 @@ def _badness(row: Row, figures: Figures) -> tuple[float, ...]:
 
 
 def _line(row: Row, titles: list[str], texts: list[str]) -> Line:
-    marks = (SAMPLE_MARKS.get(title, "") for title in titles)
-    groups = [[Cell(with_mark(row, mark, text), False)] for mark, text in zip(marks, texts, strict=True)]
+    groups = [[Cell(with_mark(row, title, text), False)] for title, text in zip(titles, texts, strict=True)]
     return Line(row.name, TAGS.get(row.kind, ""), "", False, groups)
 
 

@@ -19,7 +19,7 @@ import threading
 from collections.abc import Mapping, Sequence
 from typing import IO, Any, Final, NamedTuple
 
-from swarmproof.load.startup.spare_messages import ANSWER_MARK, FORK_MARK, Answer, ForkedJob, MainCommand
+from swarmproof.load.startup.spare_messages import FORK_MARK, ForkedJob, MainCommand, read_answer
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.guard import HAS_KEEPERS, Guard, start_under_keeper
 from swarmproof.targets.runtime.own_python import SPARE_FLAG, SPARE_READY, own_environment, own_program
@@ -91,8 +91,8 @@ def run_in_copy_of_spare(variables: dict[str, str], stdin: IO[bytes], log: IO[by
         with contextlib.suppress(OSError):
             requests.write(FORK_MARK + json.dumps(job).encode() + b"\n")
             requests.flush()
-            if line := next((line for line in answers if ANSWER_MARK in line), None):
-                exit_code = Answer(*json.loads(line.partition(ANSWER_MARK)[2])).exit_code
+            if answer := read_answer(answers, lambda _: None):
+                exit_code = answer.exit_code
     finally:
         if exit_code is None:  # also after Ctrl-C: this ends the copy too
             _discard(spare.tree)
@@ -116,18 +116,12 @@ class CommandReader:
     def job(self) -> dict[str, Any]:
         """Wait for the fields of the job, and show what Locust prints. If it refuses the command, exit as it does."""
         with self._output:
-            for line in self._output:
-                text, mark, rest = line.partition(ANSWER_MARK)
-                sys.stderr.write(text.decode(errors="replace"))
-                if not mark:
-                    continue
-                answer = Answer(*json.loads(rest))
-                if answer.job is not None:
-                    return answer.job
-                if answer.exit_code < 0:  # a signal
-                    break
-                sys.exit(answer.exit_code)
-        raise TargetError("Locust ended while it imported the users of the main job")
+            answer = read_answer(self._output, lambda text: sys.stderr.write(text.decode(errors="replace")))
+        if answer is not None and answer.job is not None:
+            return answer.job
+        if answer is None or answer.exit_code < 0:  # a signal
+            raise TargetError("Locust ended while it imported the users of the main job")
+        sys.exit(answer.exit_code)
 
 
 def discard_spare() -> None:

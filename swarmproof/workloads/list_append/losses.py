@@ -57,7 +57,7 @@ def losses(history: Transactions, ignored: Collection[int] = ()) -> Losses:
         found.undecided = "the same element was appended twice: the two writes cannot be distinguished"
     if final.of:
         found.lost = found.evidence["lost_appends"] = len(lost)
-    found.add_missing(_lost_append(history, row) for row in lost)
+    found.missing.extend(_lost_append(history, row) for row in lost)
     if lost:
         first = min(lost, key=lambda row: moments.call[appends.transaction[row]])
         found.example = _example(history, first, lost[first])

@@ -128,7 +128,7 @@ def losses(events: Sequence[Event]) -> Losses:
             never_received += len(missing)
             found.lost += len(missing) - unknown
             found.at_least |= bool(unknown)
-            found.add_missing(map(lost_event, missing))
+            found.missing.extend(map(lost_event, missing))
     if never_received:
         found.reason = _never_received(never_received, found.acknowledged)
         if taken := never_received - found.lost:

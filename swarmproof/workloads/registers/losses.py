@@ -61,7 +61,7 @@ def losses(events: Sequence[Event], initial: Any = None, start_ns: int | None = 
         register = _Register(key, versions, reads[key], initial)
         lost = register.lost()
         found.lost += len(lost)
-        found.add_missing(_lost_write(key, version) for version in lost)
+        found.missing.extend(_lost_write(key, version) for version in lost)
         if lost:
             first = next(iter(lost))
             examples.append((key, first, *lost[first]))

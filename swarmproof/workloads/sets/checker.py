@@ -91,7 +91,7 @@ def losses(events: Sequence[Event], *, is_foreign: bool = False) -> Losses:
     times_added = _times_added(events)
     twice = {(one.key, name) for one in reads if one.status == OK and one.told for name in _surplus(one, times_added)}
     found = Losses("element", len(added), lost, len(twice), undecided=final.gap(last_acknowledged(added)))
-    found.add_missing(missing)
+    found.missing.extend(missing)
     found.evidence = {"acknowledged_elements": len(added), "lost_elements": lost} if final.of else {}
     if len({(add.key, element(add.value)) for add in added}) < len(added):
         found.may_hide("a lost add of an element that was added again", _ADD_ONCE, is_foreign=is_foreign)

@@ -8,6 +8,7 @@ from typing import Final
 from swarmproof.core.message import Message
 from swarmproof.judge.checks.delivery.undelivered import EmptyArrivals, empty_arrivals
 from swarmproof.judge.checks.performance.doubts import Caller, Cause, OfLoad, OfNames, OfSamples, Outcome, decide
+from swarmproof.judge.checks.performance.doubts.decision import ANY_CAUSE
 from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.checks.performance.stalled_limits import Delays
 from swarmproof.judge.kinds.spelling import spell_for_search
@@ -96,7 +97,7 @@ class StepLimits:
                 Outcome.MET, None, replace(limit, stage=self.period), self.contents, empty=self.empty, step=seconds
             )
             for reading in (of_names, of_load):
-                if why := _spelled(decide(reading, Caller.CAPACITY).why):
+                if why := _doubt_on(reading):
                     yield f"{limit.left} is unknown: {why.text}"
 
     def _reading(self, limit: Limit) -> OfSamples | None:
@@ -123,12 +124,9 @@ class StepLimits:
         return _doubt_on(replace(reading, outcome=outcome or reading.outcome, delays=delays), causes)
 
 
-def _doubt_on(reading: OfSamples, causes: Cause) -> Message | None:
-    return _spelled(decide(reading, Caller.CAPACITY, causes).why)
-
-
-def _spelled(why: Message | None) -> Message | None:
-    """The advice of a doubt has the options of `swarmproof run`."""
+def _doubt_on(reading: OfSamples | OfNames | OfLoad, causes: Cause = ANY_CAUSE) -> Message | None:
+    """Return the doubt, with the options of a search in its advice."""
+    why = decide(reading, Caller.CAPACITY, causes).why
     if why is None or not why.next_step:
         return why
     step = spell_for_search(why.next_step)

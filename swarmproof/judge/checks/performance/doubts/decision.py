@@ -8,7 +8,7 @@ from swarmproof.judge.checks.performance.doubts.row import Caller, Cause, Doubt
 from swarmproof.judge.checks.performance.doubts.table import DOUBTS
 from swarmproof.judge.limit_language.limits import Limit, Result
 
-_ANY_CAUSE: Final = ~Cause(0)
+ANY_CAUSE: Final = ~Cause(0)
 
 
 class Decision(NamedTuple):
@@ -34,7 +34,7 @@ class Decision(NamedTuple):
         return Result.unknown(limit, self.why, self.measured) if self.why else result
 
 
-def decide(reading: Reading, caller: Caller, causes: Cause = _ANY_CAUSE) -> Decision:
+def decide(reading: Reading, caller: Caller, causes: Cause = ANY_CAUSE) -> Decision:
     """Return the outcome of the reading, unless one of the caller's doubts with these causes overturns it."""
     decision = Decision(reading.outcome, reading.measured)
     for doubt in DOUBTS:
