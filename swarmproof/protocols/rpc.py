@@ -15,6 +15,7 @@ Encoders and the reply decoder serve clients; `Dispatcher` is the whole of a ser
 from collections.abc import Callable
 from typing import Final, Literal, NamedTuple, get_args
 
+from swarmproof.core.tuples import new_tuple
 from swarmproof.protocols.errors import LocalProtocolError, RemoteProtocolError
 from swarmproof.protocols.json_text import TOO_MANY_DIGITS, BadJson, TooManyDigits, dump_json, load_json
 
@@ -36,8 +37,6 @@ BAD_PARAMETERS: Final = "Invalid parameters"
 MAX_BATCH_MEMBERS = 1000
 
 _STRUCTURED: Final = (dict, list, tuple)
-#: Twice as fast as the constructor of a named tuple.
-_new_tuple: Final = tuple.__new__
 
 # Stable reasons of RemoteProtocolError: what can be wrong with a reply.
 NOT_JSON = "reply is not JSON"
@@ -222,7 +221,7 @@ def _read_call_reply(message: object) -> RpcReply:
         if result is not None:
             raise RemoteProtocolError(BOTH)
         _check_error(error)
-    return _new_tuple(RpcReply, (id, result, error, False))
+    return new_tuple(RpcReply, (id, result, error, False))
 
 
 def _read_strict_reply(message: object) -> RpcReply:
@@ -243,7 +242,7 @@ def _read_strict_reply(message: object) -> RpcReply:
         return RpcReply(id, None, message["error"], jsonrpc=True)
     if "result" not in message:
         raise RemoteProtocolError(NEITHER)
-    return _new_tuple(RpcReply, (id, message["result"], None, True))
+    return new_tuple(RpcReply, (id, message["result"], None, True))
 
 
 def _check_error(error: object) -> None:

@@ -6,6 +6,7 @@ from typing import Any, ClassVar, Final, NamedTuple
 
 from swarmproof.client.connections.session import CodecSession, ProtocolSession
 from swarmproof.client.recording.failures import OnlyOtherIds, ReplyTimeout
+from swarmproof.core.tuples import new_tuple
 from swarmproof.load.tracking.recorder import recorder
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.f00d import AckObjectDecoder, DecodeReason, RawAckDecoder, ack_form_of
@@ -13,8 +14,6 @@ from swarmproof.protocols.json_text import dump_json
 from swarmproof.records.measurements.violations import ACK
 
 MSG_ID_CHARS: Final = 16
-#: Twice as fast as the constructor of a named tuple.
-_new_tuple: Final = tuple.__new__
 
 
 class RawAck(NamedTuple):
@@ -64,7 +63,7 @@ class RawAckSession(_AckSession):
 
     def _receive(self, data: bytes) -> Sequence[RawAck]:
         self._start = self._start or data
-        return [_new_tuple(RawAck, (None, ack)) for ack in self.codec.receive_data(data)]
+        return [new_tuple(RawAck, (None, ack)) for ack in self.codec.receive_data(data)]
 
     def example(self, reply: RawAck) -> bytes:
         return reply.data
@@ -97,7 +96,7 @@ class FramedAckSession(_AckSession):
 
     def _receive(self, data: bytes) -> Sequence[FramedAck]:
         self._start = self._start or data
-        return [_new_tuple(FramedAck, (members["msg_id"], members)) for members in self.codec.receive_data(data)]
+        return [new_tuple(FramedAck, (members["msg_id"], members)) for members in self.codec.receive_data(data)]
 
     def identify(self, request_id: Any) -> int | None:
         if len(request_id) != MSG_ID_CHARS:

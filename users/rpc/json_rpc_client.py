@@ -16,6 +16,7 @@ from swarmproof.client.connections.session import ProtocolSession
 from swarmproof.client.connections.transport import Endpoint
 from swarmproof.client.recording.expectations import ANY
 from swarmproof.core.redaction.sent.collector import SENT
+from swarmproof.core.tuples import new_tuple
 from swarmproof.load.options import OptionMistake
 from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.load.tracking.call_log import LISTENERS, request_key, skips
@@ -32,7 +33,6 @@ lazy from swarmproof.users.rpc.json_rpc import JsonRpcUser
 
 _FRAMINGS: Final[dict[str, type[Framing]]] = {"lines": Lines, "content-length": ContentLength}
 _frame: Final = CLIENT_FRAMES.frame
-_new_tuple: Final = tuple.__new__
 
 
 class JsonCallClient(MethodClient):
@@ -175,7 +175,7 @@ class JsonRpcSession(WebSocketRpcSession):
                 message = loads(text)
             request_id = message["id"]
             if "error" not in message and type(request_id) is int:
-                reply = _new_tuple(ReceivedReply, (request_id, message["result"]))
+                reply = new_tuple(ReceivedReply, (request_id, message["result"]))
                 reply.received_message = text
                 return reply
         except ValueError, LookupError, TypeError, RecursionError:

@@ -16,6 +16,7 @@ from swarmproof.client.engine.connection import EngineConnection
 from swarmproof.client.engine.state import EngineRequest
 from swarmproof.client.payloads import random_text
 from swarmproof.client.recording.failures import RequestFailure
+from swarmproof.core.tuples import new_tuple
 from swarmproof.load import options
 from swarmproof.records.measurements.violations import PAYLOAD, TYPE
 from swarmproof.users.websocket.echo_engine import WebSocketEchoEngineConnection
@@ -26,8 +27,6 @@ BINARY_ID_BYTES: Final = 8
 # Filler of text messages: every character is one byte, so that sizes are what the option says.
 _FILLER: Final = "abcdefghijklmnopqrstuvwxyz0123456789"
 _FILLER_POOL_CHARS: Final = 65_536
-#: Twice as fast as the constructor of a named tuple.
-_new_tuple: Final = tuple.__new__
 
 options.offer("payload_bytes", "depth", "message", "timeout", "connect_deadline", "engine")
 
@@ -52,9 +51,9 @@ class EchoSession(WebSocketSession):
         if not self._has_ids:
             return EchoReply(None, payload)
         if type(payload) is bytes:
-            return _new_tuple(EchoReply, (int.from_bytes(payload[:BINARY_ID_BYTES], "big"), payload))
+            return new_tuple(EchoReply, (int.from_bytes(payload[:BINARY_ID_BYTES], "big"), payload))
         try:
-            return _new_tuple(EchoReply, (int(payload[:TEXT_ID_CHARS], 16), payload))
+            return new_tuple(EchoReply, (int(payload[:TEXT_ID_CHARS], 16), payload))
         except ValueError:
             return EchoReply(None, payload)
 

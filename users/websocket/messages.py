@@ -40,6 +40,7 @@ from swarmproof.client.recording.failures import (
     ServerError,
 )
 from swarmproof.core.redaction.sent.collector import SENT
+from swarmproof.core.tuples import new_tuple
 from swarmproof.load import options
 from swarmproof.load.tracking.call_log import OBSERVERS
 from swarmproof.load.tracking.recorder import recorder
@@ -59,8 +60,6 @@ _WITH_ANSWERS: Final[WeakKeyDictionary[type, set[int]]] = WeakKeyDictionary()
 #: By Locust environment, the request names that have had a reply other than an error.
 _WITH_RESULTS: Final[WeakKeyDictionary[Any, set[str]]] = WeakKeyDictionary()
 _MAX_NAMES: Final = 10_000
-#: Twice as fast as the constructor of a named tuple.
-_new_tuple: Final = tuple.__new__
 
 options.offer("depth", "timeout", "connect_deadline")
 
@@ -110,11 +109,11 @@ class MessagesSession(WebSocketSession):
             return None
         if not self._user.has_ids:
             if answered:
-                return _new_tuple(Received, (None, payload))
+                return new_tuple(Received, (None, payload))
         elif answered is not None:
             request_id = int(answered) if isinstance(answered, str) and answered.isdecimal() else answered
             if request_id not in self.answered:
-                return _new_tuple(Received, (request_id, payload))
+                return new_tuple(Received, (request_id, payload))
             self.answered[request_id].set()
             _WITH_ANSWERS.setdefault(type(self._user), set()).add(request_id)
         if self._on_own is None:

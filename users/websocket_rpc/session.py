@@ -1,16 +1,15 @@
 """The session of a `WebSocketRpcUser`: that of the other RPC users, with the reference server's stricter rules."""
 
-from typing import Any, Final
+from typing import Any
 
 from swarmproof.client.connections import request_ids
 from swarmproof.client.connections.transport import Endpoint
+from swarmproof.core.tuples import new_tuple
 from swarmproof.protocols.calls.messages import as_bytes
 from swarmproof.protocols.calls.reference_rpc import DialectsSeen, OtherDialect, ReferenceRpcCodec, RpcAnswer, RpcResult
 from swarmproof.protocols.json_text import load_json
 from swarmproof.protocols.rpc import Dialect, RpcReply
 from swarmproof.users.rpc.sessions import WebSocketRpcSession
-
-_new_tuple: Final = tuple.__new__
 
 
 class RpcSession(WebSocketRpcSession):
@@ -35,8 +34,8 @@ class RpcSession(WebSocketRpcSession):
             request_id, is_jsonrpc = message["id"], self._is_jsonrpc
             is_of_dialect = message["jsonrpc"] == "2.0" if is_jsonrpc else message["error"] is None
             if is_of_dialect and len(message) == 3 and type(request_id) is str:
-                reply = _new_tuple(RpcReply, (request_id, message["result"], None, is_jsonrpc))
-                return _new_tuple(RpcResult, (request_id, reply, None, text.decode()))
+                reply = new_tuple(RpcReply, (request_id, message["result"], None, is_jsonrpc))
+                return new_tuple(RpcResult, (request_id, reply, None, text.decode()))
         except ValueError, LookupError, TypeError:
             pass
         return None

@@ -3,6 +3,7 @@
 from functools import partial
 from typing import Any, Final
 
+from swarmproof.core.tuples import new_tuple
 from swarmproof.protocols.calls.codec import MessageCodec, dump_json, parse_json
 from swarmproof.protocols.calls.messages import ErrorReply, Message, Push, Reply, as_bytes, error_reply
 from swarmproof.protocols.errors import RemoteProtocolError
@@ -10,8 +11,6 @@ from swarmproof.protocols.errors import RemoteProtocolError
 _NO_SUCH_METHOD: Final = {"code": -32601, "message": "Method not found"}
 #: A JavaScript server omits the result of a method that returns `undefined`.
 _WITHOUT_RESULT: Final = frozenset({"jsonrpc", "id", "error"})
-#: Twice as fast as the constructor of a named tuple.
-_new_tuple: Final = tuple.__new__
 
 
 class JsonRpcCodec(MessageCodec):
@@ -32,7 +31,7 @@ class JsonRpcCodec(MessageCodec):
             raise RemoteProtocolError("the message is not a JSON object")
         request_id = message.get("id")
         if type(request_id) is int and "result" in message and "error" not in message:
-            return _new_tuple(Reply, (request_id, message["result"]))
+            return new_tuple(Reply, (request_id, message["result"]))
         error = message.get("error")
         if "result" not in message and error is None:
             if push := self.read_request(message):

@@ -15,13 +15,12 @@ from collections.abc import Callable
 from dataclasses import KW_ONLY, dataclass, field
 from typing import Any, ClassVar, Final, NamedTuple
 
+from swarmproof.core.tuples import new_tuple
+
 #: What a codec raises on bytes that it does not expect. Anything else is a mistake in the codec itself.
 UNREADABLE: Final = (ValueError, LookupError, EOFError, struct.error)
 #: The `request_id` of a push, which equals that of no request.
 NO_REQUEST: Final = object()
-
-#: Twice as fast as the constructor of a named tuple.
-_new_tuple: Final[Any] = tuple.__new__
 
 
 class Reply(NamedTuple):
@@ -93,7 +92,9 @@ Message = Reply | ErrorReply | Push
 
 def with_received[Decoded](message: Decoded, received: Any) -> Decoded:
     """Return a reply or an error that also has the whole message from which it was read. Others are unchanged."""
-    kept: Any = _new_tuple(ReceivedReply, message) if type(message) is Reply else message
+    kept: Any = message
+    if type(message) is Reply:
+        kept = new_tuple(ReceivedReply, kept)
     if kept is not message or isinstance(message, ErrorReply):
         kept.received_message = received
     return kept  # type: ignore[no-any-return]

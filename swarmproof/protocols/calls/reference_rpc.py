@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from operator import attrgetter
 from typing import Any, Final, NamedTuple
 
+from swarmproof.core.tuples import new_tuple
 from swarmproof.protocols.calls.codec import parse_json
 from swarmproof.protocols.calls.json_rpc import JsonRpcCodec
 from swarmproof.protocols.calls.messages import ErrorReply, Push, Reply, error_reply, with_received
@@ -19,8 +20,6 @@ from swarmproof.protocols.rpc import (
 )
 from swarmproof.protocols.websocket_events import INVALID_UTF8
 
-#: Twice as fast as the constructor of a named tuple.
-_new_tuple: Final = tuple.__new__
 _OTHER: Final[dict[Dialect, Dialect]] = {"call": "jsonrpc", "jsonrpc": "call"}
 
 
@@ -103,7 +102,7 @@ class ReferenceRpcCodec(JsonRpcCodec):
             return RpcAnswer(None, None, RemoteProtocolError("reply is a batch nobody asked for"), text)
         if reply.id is not None:
             self._seen.chosen = True
-            return _new_tuple(RpcResult if reply.error is None else RpcAnswer, (str(reply.id), reply, None, text))
+            return new_tuple(RpcResult if reply.error is None else RpcAnswer, (str(reply.id), reply, None, text))
         # Null is what a server answers to a request that it could not read.
         if self._dialect == "call" and (mismatch := self._mismatch(data)):
             return RpcAnswer(None, None, mismatch, text)
