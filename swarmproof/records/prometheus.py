@@ -6,8 +6,10 @@ because JSON has no NaN or infinity.
 
 import json
 import math
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import cache, partial
 from typing import Any, Final, NamedTuple
 
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError, write_atomically
@@ -17,6 +19,8 @@ from swarmproof.records.storage.salvage import SalvagedRun, salvaging
 PROMETHEUS_JSON: Final = PROMETHEUS_FORMAT.files
 #: Fewer values show no level: one or two may be those of the load's start and end.
 MIN_SCRAPES: Final = 3
+#: The key of a series' converted points, which no file can have.
+_NUMBERS: Final = object()
 
 
 def is_hint(warning: str) -> bool:
@@ -100,7 +104,7 @@ def read_answers(run: RunDirectory) -> Answers:
     if isinstance(run, SalvagedRun) and PROMETHEUS_JSON in run.damage:
         return Answers()
     with salvaging(run, path, RunDirectoryError):
-        if (record := run.read_json(PROMETHEUS_JSON)) is not None:
+        if (record := run.read_json(PROMETHEUS_JSON, partial(_with_numbers, cache(float)))) is not None:
             PROMETHEUS_FORMAT.check(record, path)
             try:
                 by_name = {name: _answer(one) for name, one in record["queries"].items()}
@@ -110,11 +114,20 @@ def read_answers(run: RunDirectory) -> Answers:
     return Answers()
 
 
+def _with_numbers(time_of: Callable[[Any], float], parsed: dict[Any, Any]) -> dict[Any, Any]:
+    """Convert the points of each series as soon as it is parsed, which halves the memory. Series share their times."""
+    if isinstance(points := parsed.get("points"), list):
+        with suppress(TypeError, ValueError, OverflowError):  # `_answer` then misses them
+            parsed[_NUMBERS] = tuple([(time_of(at_s), float(value)) for at_s, value in points])
+            del parsed["points"]
+    return parsed
+
+
 def _answer(stored: Mapping[str, Any]) -> QueryAnswer:
     series = (
         Series(
             {key: str(value) for key, value in one["labels"].items()},
-            tuple((float(at_s), float(value)) for at_s, value in one["points"]),
+            one[_NUMBERS],
             float(one["interval_s"]),
             tuple(
                 Gap(str(target), float(begin), float(end), int(missed)) for target, begin, end, missed in one["gaps"]

@@ -13,7 +13,7 @@ import shutil
 import tempfile
 import time
 import zlib
-from collections.abc import Hashable, Iterator
+from collections.abc import Callable, Hashable, Iterator
 from functools import lru_cache
 from pathlib import Path
 from typing import Any
@@ -125,12 +125,14 @@ class RunDirectory:
             value = _with_checksum(_without_secrets(value))
         write_atomically(self.path / name, json.dumps(value, indent=2, default=str) + "\n")
 
-    def read_json(self, name: str) -> Any:
+    def read_json(self, name: str, object_hook: Callable[[dict[str, Any]], Any] | None = None) -> Any:
         """The parsed file, or None when it does not exist. Errors: RunDirectoryError when it is not JSON."""
         path = self.path / name
         try:
             text = system.when_unused(path.read_bytes).decode()
-            return json.loads(_redacted_run_json(text, redaction_state()) if name == RUN_JSON else text)
+            return json.loads(
+                _redacted_run_json(text, redaction_state()) if name == RUN_JSON else text, object_hook=object_hook
+            )
         except FileNotFoundError:
             return None
         except (ValueError, RecursionError) as error:

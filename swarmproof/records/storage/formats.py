@@ -94,10 +94,15 @@ def check_run_formats(run: RunDirectory) -> None:
             kind.check(_first_value(path), path)
 
 
+def _only_format(parsed: dict[str, Any]) -> dict[str, Any]:
+    """A file of ten megabytes would take hundreds as objects."""
+    return {FORMAT_KEY: parsed[FORMAT_KEY]} if FORMAT_KEY in parsed else {}
+
+
 def _first_value(path: Path) -> object:
     """Return None for a file that cannot be parsed: its reader reports that."""
     try:
         with path.open("rb") as file:
-            return json.loads(file.readline() if path.suffix == ".jsonl" else file.read())
+            return json.loads(file.readline() if path.suffix == ".jsonl" else file.read(), object_hook=_only_format)
     except OSError, ValueError, RecursionError:
         return None

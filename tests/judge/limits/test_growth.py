@@ -121,7 +121,9 @@ def test_the_answers_of_prometheus_are_read_once_for_all_limits(tmp_path, monkey
     case.run = run
     case.facts |= {"load": {"start_ns": ZERO}, "plan": {"prometheus": {"queries": dict.fromkeys(names, "up")}}}
     read_json = RunDirectory.read_json
-    monkeypatch.setattr(RunDirectory, "read_json", lambda self, name: reads.append(name) or read_json(self, name))
+    monkeypatch.setattr(
+        RunDirectory, "read_json", lambda self, *given: reads.append(given[0]) or read_json(self, *given)
+    )
     assert [row["holds"] for row in thresholds.assess(case).evidence["results"]] == [True] * 3
     assert reads.count(PROMETHEUS_JSON) == 1
 
