@@ -68,7 +68,7 @@ def _report_trend(
     errors: list[bool] = []
 
     def one_at_a_time() -> Iterator[Contents]:
-        for contents in map(read_contents, runs):
+        for contents in (read_contents(run, shows_result=markdown is not None) for run in runs):
             yield contents
             if markdown is not None:
                 summaries.append(run_markdown(contents))
@@ -96,7 +96,7 @@ def trend_of_paths(paths: Sequence[Path], printer: Printer, html: Path | None, m
     """Show the trend of the run directories among the paths, if any, and return the other paths."""
     if runs := [path for path in paths if (path / RUN_JSON).is_file()]:
         opened = _open(runs)
-        trend = result_of_trend(map(read_contents, opened))
+        trend = result_of_trend(read_contents(run, shows_result=False) for run in opened)
         if markdown is not None:
             _write(markdown, trend_markdown(trend), "--markdown")
         _show_trend(trend, opened, printer, html)
@@ -135,7 +135,7 @@ def compare_runs(
     Errors: GateError, RunDirectoryError.
     """
     changes = [read_change(text) for text in limits]
-    a, b = (read_contents(RunDirectory.open(path)) for path in (first, second))
+    a, b = (read_contents(RunDirectory.open(path), shows_result=False) for path in (first, second))
     result = result_of_pair(a, b, changes)
     if as_json:
         printer.write(json.dumps(result.to_json(), indent=2) + "\n")

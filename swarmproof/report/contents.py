@@ -303,11 +303,12 @@ def read_contents(
     *,
     loader: LatencyLoader | None = None,
     amended: Recheck | None = None,
+    shows_result: bool = True,
 ) -> Contents:
     """Read a run; missing or damaged files become `notes`. Errors: RunDirectoryError for a newer format.
 
     `verdict` takes the place of the stored one, and so does that of `amended`. Without either, a run to which marks
-    were added is checked again with them.
+    were added is checked again with them. A caller that only compares figures saves time with `shows_result=False`.
     """
     check_run_formats(run)
     run, info = open_salvaged(run)
@@ -361,7 +362,8 @@ def read_contents(
     if ending := _why_unfinished(contents):
         contents.notes.insert(0, ending)
         contents.is_unfinished = True
-    _ = contents.overload  # an error in it must be known before the result is shown
+    if shows_result:
+        _ = contents.overload  # an error in it changes the result
     return contents
 
 

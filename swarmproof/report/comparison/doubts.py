@@ -100,10 +100,13 @@ class _TwoFigures(OfTwoFigures):
         is_kept = self.outcome is Standing.MET
         if base_s is None or run_s is None or not change.above or change.exceeded(base_s, run_s) == is_kept:
             return ""
-        later_s = lateness_in(run.latency, change.statistic, change.operation, run_s)
-        later_s -= lateness_in(base.latency, change.statistic, change.operation, base_s)
-        if change.exceeded(base_s + min(later_s, 0), run_s - max(later_s, 0) * (1 + LATENESS_ERROR)) != is_kept:
-            return ""
+        # A late base can hide an excess, and a late run can cause one. Most names need only that side's estimate.
+        sides = [(base.latency, base_s, -1), (run.latency, run_s, 1)]
+        later_s = 0.0
+        for store, measured_s, sign in sides if is_kept else reversed(sides):
+            later_s += sign * lateness_in(store, change.statistic, change.operation, measured_s)
+            if change.exceeded(base_s + min(later_s, 0), run_s - max(later_s, 0) * (1 + LATENESS_ERROR)) != is_kept:
+                return ""
         later = f"{abs(later_s) * 1000:.2f} ms later in the {'base' if is_kept else 'run'}"
         return f"the generator was {later}, which could have changed the outcome"
 

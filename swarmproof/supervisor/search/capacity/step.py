@@ -167,7 +167,7 @@ class CapacityStep:
 
 
 def contents_of(trial: SeriesTrial) -> Contents:
-    return read_contents(RunDirectory(trial.directory))
+    return read_contents(RunDirectory(trial.directory), shows_result=False)
 
 
 @reading_once()
