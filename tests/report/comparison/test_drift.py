@@ -181,10 +181,10 @@ def test_a_trend_does_not_keep_the_records_of_its_runs(tmp_path, monkeypatch, co
     paths = [str(build_run(tmp_path, place, {"GET /": 50}).path) for place in range(4)]
     stores, kept = weakref.WeakSet(), []
 
-    def read(run):
+    def read(run, **options):
         gc.collect()
         kept.append(len(stores))
-        stores.add((contents := read_contents(run)).latency)
+        stores.add((contents := read_contents(run, **options)).latency)
         return contents
 
     monkeypatch.setattr("swarmproof.commands.runs.read_contents", read)
