@@ -18,7 +18,7 @@ JOBS ?= 3
 # Offline tests of the codecs, records, plans and checkers.
 QUICK := $(addprefix tests/,core judge/checks judge/outages supervisor/plan protocols records)
 
-# The long trials of `make soak`. docs/project/testing.md describes them.
+# The long trials of `make soak`. contributing/testing.md describes them.
 TRIALS := raft truth judge disk power fleet shop rollout search healthy planted clauses
 
 .PHONY: python setup setup-demo demo shop quick test test-changed test-further test-extended test-root test-site docs release-check zoo lint format soak clean help

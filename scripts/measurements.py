@@ -1,4 +1,4 @@
-"""Measures what docs/measurements.md shows, and writes the tables there and in the README.
+"""Measures what the two pages measurements.md show, and writes the tables there and in the README.
 
     python -m scripts.measurements --readme            # all sections behind the README's table
     python -m scripts.measurements judge recording     # the sections whose titles contain one of these words
@@ -18,6 +18,7 @@ from scripts import headline_figures
 
 ROOT: Final = Path(__file__).resolve().parent.parent
 PAGE: Final = ROOT / "docs" / "measurements.md"
+PAGES: Final = PAGE, ROOT / "benchmarks" / "measurements.md"
 README: Final = ROOT / "README.md"
 _SECTION: Final = re.compile(r"(?<=\n)(?=## )")
 _COMMAND: Final = re.compile(r"```console\n\$ (.*?)(?:\s+#.*)?\n```\n")
@@ -34,7 +35,9 @@ def main() -> None:
     parser.add_argument("words", nargs="*", metavar="WORD")
     parser.add_argument("--readme", action="store_true", help="measure the sections behind the README's table")
     arguments = parser.parse_args()
-    commands = commands_of(PAGE.read_text(encoding="utf-8"))
+    commands = {
+        title: (page, command) for page in PAGES for title, command in commands_of(page.read_text("utf-8")).items()
+    }
     chosen = [
         title
         for title in commands
@@ -44,9 +47,9 @@ def main() -> None:
     if not chosen:
         parser.error(f"name --readme, or words from these titles: {'; '.join(commands)}")
     for title in chosen:
-        machine = versions()
-        output = run(commands[title])
-        PAGE.write_text(with_result(PAGE.read_text(encoding="utf-8"), title, output, machine), encoding="utf-8")
+        machine, (page, command) = versions(), commands[title]
+        output = run(command)
+        page.write_text(with_result(page.read_text(encoding="utf-8"), title, output, machine), encoding="utf-8")
     if not headline_figures.SECTIONS.isdisjoint(chosen):
         sections = sections_of(PAGE.read_text(encoding="utf-8"))
         README.write_text(headline_figures.renewed(README.read_text(encoding="utf-8"), sections), encoding="utf-8")

@@ -149,7 +149,7 @@ on a disk failure or a violated invariant.
 
 The [public API](python-api.md) is what `swarmproof` exports: {names}.
 
-Submodule names that this manual documents, including the [plugin interfaces](../project/extending.md), are also public.
+Submodule names that this manual documents, including the [plugin interfaces](../guides/plugins.md), are also public.
 Everything else is internal.
 """
 

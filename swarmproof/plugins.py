@@ -1,4 +1,4 @@
-"""Everything that a plugin needs to add a system, a fault or a workload. docs/project/extending.md has examples.
+"""Everything that a plugin needs to add a system, a fault or a workload. docs/guides/plugins.md has examples.
 
 A system
     System, Scheme   the descriptor that the entry point names, and a URL scheme of its clients

@@ -50,7 +50,7 @@ def _judge_file(path: Path, model: str | None, initial: str | None, claims: str 
     if found is None:
         raise HistoryError(
             f"{path}: unrecognized history format: it begins with {beginning_of(path)!r}; "
-            "docs/reference/history.md shows the formats"
+            "docs/reference/stores.md#histories shows the formats"
         )
     header = header_of(path) if found is OWN else None
     if header is None:

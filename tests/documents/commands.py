@@ -12,7 +12,8 @@ from typing import NamedTuple
 
 from tests.support.processes import ROOT
 
-DOCUMENTS = sorted([ROOT / "README.md", ROOT / "CONTRIBUTING.md", *(ROOT / "docs").rglob("*.md")])
+_PAGES = ("README.md", "CONTRIBUTING.md", "docs/**/*.md", "contributing/*.md", "benchmarks/measurements.md")
+DOCUMENTS = sorted(page for pattern in _PAGES for page in ROOT.glob(pattern))
 SHELLS = ("console", "sh")
 _PROMPT = re.compile(r"(?:[a-z]+)?\$ +(.*)")
 #: `- run: COMMAND` as GitHub Actions has it, `- COMMAND` as GitLab CI.

@@ -90,7 +90,7 @@ SCENES = {
         ),
     ),
     "retry storm": Scene(
-        "docs/guides/retry-storm.md",
+        "docs/guides/waiting.md",
         (
             Step("swarmproof run storm.toml", says=("verdict INVALID", "at stock:", "shop sent it about"), code=1),
             Step("", "sed -i 's/^ATTEMPTS = 4/ATTEMPTS = 1/' shop.py"),
@@ -113,7 +113,7 @@ SCENES = {
         builds_on=("docs/guides/services.md",),
     ),
     "a cluster of one's own": Scene(
-        "docs/guides/own-cluster.md",
+        "docs/guides/clusters.md",
         (Step("swarmproof run plan.toml", says=("was killed by SIGKILL", "verdict VALID")),),
         needs=("etcd",),
     ),
@@ -137,7 +137,7 @@ SCENES = {
         (Step("swarmproof run seats.toml", says=("writes were lost",), code=1),),
     ),
     "failover": Scene(
-        "docs/guides/failover.md",
+        "docs/guides/clusters.md",
         (
             Step("swarmproof run guests.toml", says=("was killed by SIGKILL", "verdict VALID")),
             *(Step("", SEATS_NODE.format(number), stays="listening") for number in (1, 2, 3)),
@@ -231,7 +231,7 @@ SCENES = {
         needs=("redis-server",),
     ),
     "existing clusters": Scene(
-        "docs/guides/existing-clusters.md",
+        "docs/guides/stores.md",
         (
             REDIS,
             Step(
@@ -278,11 +278,11 @@ SCENES = {
         (Step("swarmproof run restart.toml", says=("was killed by SIGKILL", "verdict VALID")),),
     ),
     "claims": Scene(
-        "docs/reference/claims.md",
+        "docs/reference/stores.md",
         (Step("swarmproof check lost-write.jsonl", says=("an acknowledged write was lost",), code=1),),
     ),
     "history": Scene(
-        "docs/reference/history.md",
+        "docs/reference/stores.md",
         (
             Step("", "swarmproof run raft-failover -t 2s -u 4", ("verdict THRESHOLD MISSED",), code=4),
             Step("swarmproof check runs/latest --claims sequential", says=("result for 'sequential'",), code=4),
@@ -389,7 +389,7 @@ SCENES = {
         needs=("curl",),
     ),
     "zoo": Scene(
-        "docs/project/checkers.md",
+        "contributing/checkers.md",
         (
             Step("swarmproof zoo", says=("split-brain",)),
             Step("swarmproof zoo plan split-brain > split-brain.toml"),

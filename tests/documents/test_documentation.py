@@ -10,10 +10,9 @@ from scripts import reference
 from swarmproof.judge.outages.costs import COLUMNS
 from swarmproof.supervisor.plan.schema import parse_plan
 from swarmproof.targets.tables import TABLES
+from tests.documents.commands import DOCUMENTS
 from tests.support.processes import ROOT
 from tests.systems.kubernetes.target_manifests import listed, service, workload, write_kubeconfig
-
-DOCUMENTS = sorted([ROOT / "README.md", ROOT / "CONTRIBUTING.md", *(ROOT / "docs").rglob("*.md")])
 
 
 def _blocks(path: Path, language: str) -> list[str]:
@@ -40,7 +39,7 @@ def test_every_plan_is_valid(path: Path, tmp_path: Path, monkeypatch: pytest.Mon
     for text in _blocks(path, "nginx"):
         (tmp_path / "nginx.conf").write_text(text)
     for text in _blocks(path, "toml"):
-        if "[load]" in text and path.name != "extending.md":  # tests/plugins installs its plugin and runs its plans
+        if "[load]" in text and path.name != "plugins.md":  # tests/plugins installs its plugin and runs its plans
             assert parse_plan(text, path.name, tmp_path).load.locustfile
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from tests.support.processes import ROOT
 
-PAGE = (ROOT / "docs/project/libraries.md").read_text(encoding="utf-8").partition("\n## ")[0]
+PAGE = (ROOT / "contributing/libraries.md").read_text(encoding="utf-8").partition("\n## ")[0]
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
 #: Tools that look at the code; the table is about what the product is built on.
 TOOLS = frozenset({"import-linter", "mypy", "ruff", "pytest-timeout"})

@@ -22,7 +22,7 @@ from tests.field.packages import Package
 PAUSED = "paused"
 #: `.ci/field` installs Debian's package, and the guide's plan starts it.
 APPLICATION = Application("ovsdb", "C", Package("Debian", "ovsdb-tool --version"), start="", truths=())
-_GUIDE = Path(__file__).resolve().parents[2] / "docs/guides/failover.md"
+_GUIDE = Path(__file__).resolve().parents[2] / "docs/guides/clusters.md"
 _NODES = 3
 _POLL_S = 0.02
 _PROBE_TIMEOUT_S = 0.2

@@ -1,11 +1,11 @@
-"""The plugin of docs/project/extending.md, taken from the page."""
+"""The plugin of docs/guides/plugins.md, taken from the page."""
 
 import tomllib
 from pathlib import Path
 
 from tests.documents.commands import files_of
 
-PAGE = "docs/project/extending.md"
+PAGE = "docs/guides/plugins.md"
 
 
 def save(folder: Path, *edits: tuple[str, str]) -> Path:

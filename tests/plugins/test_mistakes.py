@@ -1,4 +1,4 @@
-"""One mistake at a time in the plugin of docs/project/extending.md: the message names it, and nothing is VALID."""
+"""One mistake at a time in the plugin of docs/guides/plugins.md: the message names it, and nothing is VALID."""
 
 import json
 import os

@@ -1,4 +1,4 @@
-"""The examples of docs/project/extending.md, installed and run with the page's own commands."""
+"""The examples of docs/guides/plugins.md, installed and run with the page's own commands."""
 
 import ast
 import json

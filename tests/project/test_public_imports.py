@@ -4,8 +4,7 @@ import re
 
 from tests.support.processes import ROOT
 
-#: docs/project cites internals as pointers for reading.
-MANUAL = "\n".join(page.read_text("utf-8") for page in ROOT.glob("docs/**/*.md") if page.parent.name != "project")
+MANUAL = "\n".join(page.read_text("utf-8") for page in ROOT.glob("docs/**/*.md") if page.name != "plugins.md")
 PUBLIC = {"swarmproof", "swarmproof.plugins", *re.findall(r"swarmproof(?:\.\w+)+", MANUAL)}
 
 

@@ -99,7 +99,7 @@ class JsonLines(Iterable[Operation]):
 
 
 def read_jsonl(path: Path | str) -> JsonLines:
-    """Return an iterable of the `Operation`s in a JSON lines history (docs/reference/history.md).
+    """Return an iterable of the `Operation`s in a JSON lines history (docs/reference/stores.md).
 
     The file is read during iteration, which raises HistoryError, with the file and line, for malformed input.
     """

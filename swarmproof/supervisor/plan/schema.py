@@ -78,11 +78,11 @@ class Plan(BaseModel):
     seed: int = Field(1, ge=0)
     """Seeds all random choices: fault times, fault targets and arrivals."""
     claims: AnyClaim = LINEARIZABLE
-    """The [consistency model](claims.md) to check. Each workload has its default."""
+    """The [consistency model](stores.md#claims) to check. Each workload has its default."""
     folder: PathText | None = None
     """The folder that the plan's relative paths start from, itself relative to the plan. Default: the plan's own."""
     network: Literal["auto", "namespaces", "proxy"] = "auto"
-    """[How network faults are injected](networks.md). `"auto"` uses namespaces only where a fault needs them."""
+    """[How network faults are injected](faults.md#networks). `"auto"` uses namespaces only where a fault needs them."""
     forward_ports: list[Port] = Field([], max_length=256)
     """TCP ports on this machine's 127.0.0.1 that a run in namespaces must reach, besides those in the plan's URLs."""
     private_logs: bool = False

@@ -38,7 +38,7 @@ class CommandTable(DataTable):
     port: Port | None = None
     """The port that `{port}` stands for; a free one by default."""
     host: str | None = None
-    """The address for clients. Default: its loopback port, with a [scheme](connection-urls.md#default-schemes)."""
+    """The address for clients. Default: its loopback port, with a [scheme](stores.md#default-schemes)."""
     env: Environment = Field({})
     """Additional environment variables. `{port}`, `{data}` and references such as `{NAME.url}` are replaced."""
     cwd: PathText | None = None
@@ -56,7 +56,7 @@ class CommandTable(DataTable):
     files: list[PathText] = Field([], max_length=64)
     """Text files, relative to the plan. The folder `{files}` has copies of them with all placeholders replaced."""
     nodes: int | None = Field(None, ge=1, le=25)
-    """Run it as a [cluster](../guides/own-cluster.md) of this many nodes, named `n1`, `n2` and so on."""
+    """Run it as a [cluster](../guides/clusters.md) of this many nodes, named `n1`, `n2` and so on."""
     init: Commands = Field([])
     """With `nodes`: a command, or several, to run once when all nodes are ready. Each must exit with code 0."""
     init_within: Duration = Field(STEP_WITHIN_S, gt=0)

@@ -16,7 +16,7 @@ pytestmark = pytest.mark.further
 
 
 def run_guide(folder, attempts):
-    for name, text in files_of("docs/guides/retry-storm.md").items():
+    for name, text in files_of("docs/guides/waiting.md").items():
         (folder / name).write_text(text.replace("ATTEMPTS = 4", f"ATTEMPTS = {attempts}"))
     path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
     return real_run(folder, "storm.toml", rate=None, env={"PATH": path})

@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 
 from swarmproof.records.run.run_info import RunInfo
 
-#: A time is slow above so many times the earlier median. docs/measurements.md has the runs behind both figures.
+#: A time is slow above so many times the earlier median. benchmarks/measurements.md has the runs behind both figures.
 SLOWDOWN_FACTOR: Final = 5.0
 #: A busy machine multiplies a time of a few milliseconds, so a smaller rise is never slow.
 MIN_RISE_S: Final = 0.1
