@@ -157,5 +157,7 @@ def test_every_link_into_a_page_meets_a_heading(path: Path) -> None:
         if target.startswith("http"):
             continue
         page = path if not target else path.parent / target
-        headings = [anchor(line.lstrip("#")) for line in prose(page).splitlines() if line.startswith("#")]
+        text = prose(page)
+        headings = [anchor(line.lstrip("#")) for line in text.splitlines() if line.startswith("#")]
+        headings += re.findall(r'<a id="([^"]+)"></a>', text)  # a row of a table has no heading
         assert place in headings, f"{path.name} links to {target}#{place}; there are: {headings}"

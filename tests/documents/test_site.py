@@ -58,7 +58,7 @@ def test_every_plan_key_is_listed(articles: dict[str, str]) -> None:
 
 
 def test_every_kind_of_finding_has_an_entry(articles: dict[str, str]) -> None:
-    assert KINDS.keys() - find_all(r"<h3[^>]*>([^<]+)", articles, "reference/catalogue") == set()
+    assert KINDS.keys() - find_all(r'<a id="[^"]+"></a>(?:<a [^>]+>)?([^<]+)', articles, "reference/catalogue") == set()
 
 
 def test_pages_have_the_same_structure_as_in_the_repository(articles: dict[str, str]) -> None:

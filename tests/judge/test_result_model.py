@@ -75,7 +75,7 @@ def test_a_new_kind_is_one_row_and_its_detection(tmp_path, monkeypatch):
     assert (finding.question, finding.effect, finding.next_step) == (RECOVERY, UNKNOWN, row.remedy)
     run.write_json("run.json", run.read_json("run.json") | {"tolerate": ["fumes{db}"]})
     assert judge(run, write=False).verdict == VALID
-    entry = catalogue.page().partition("### smoke\n")[2].partition("##")[0]
+    entry = catalogue.page().partition('<a id="smoke">')[2].partition("\n")[0]
     assert [part for part in ("A server smoked", "UNKNOWN", "`fumes`", "Open a window.") if part not in entry] == []
 
 

@@ -3,8 +3,8 @@
 from importlib import import_module
 from pkgutil import walk_packages
 
+from scripts import catalogue
 from swarmproof.judge import checks, judging
-from tests.support.processes import ROOT
 
 
 def test_every_check_is_run_and_documented() -> None:
@@ -12,5 +12,5 @@ def test_every_check_is_run_and_documented() -> None:
     found = {module.NAME: module.assess for module in modules if hasattr(module, "NAME")}
     assert set(found.values()) == set(judging.CHECKS)
     assert len(found) == len(judging.CHECKS)
-    manual = (ROOT / "docs/reference/catalogue.md").read_text(encoding="utf-8")
-    assert [name for name in found if f"\n### {name}\n" not in manual] == []
+    manual = catalogue.PAGE.read_text(encoding="utf-8")
+    assert [name for name in found if f'<a id="{catalogue.anchor(name)}">' not in manual] == []

@@ -9,7 +9,7 @@ from swarmproof.judge.checks.performance.doubts.readings import Outcome, Reading
 
 
 class Caller(Enum):
-    """Who evaluates a limit. The values are the manual's words."""
+    """Who evaluates a limit."""
 
     FINAL = "the result"
     ABORT = "`abort`"

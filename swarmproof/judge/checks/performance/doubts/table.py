@@ -105,81 +105,80 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
     Doubt(
         "shared-second", Cause.SAMPLES, _MET | _MISSED | _UNMEASURED, OfSamples,
         lambda on: why_shared_seconds_may_decide(on.samples, on.measured, on.figure),
-        "Two stages [share a recorded second](thresholds.md#stages-in-doubt), and the answer depends on which of them "
-        "has its samples.",
+        "The answer depends on a second that two stages share, as under a `LoadTestShape`, with lengths such as "
+        "`2.5s`, or with remote workers.",
         omitted=_NO_STAGES | _OWN_ROW,
     ),
     Doubt(
         "compared-shared-second", Cause.SAMPLES, _MET, OfSamples,
         lambda on: why_shared_seconds_may_miss(on.samples),
-        "The run's stage shares a recorded second with another one, whose samples could exceed the limit.",
+        "A second that the stage shares with another could exceed the limit.",
         omitted=_ONLY_COMPARE,
     ),
     Doubt(
         "unassigned-samples", Cause.SAMPLES, _MET | _MISSED | _UNMEASURED, OfSamples,
         lambda on: why_doubtful_samples_may_decide(on.samples, on.measured, on.figure),
-        "Samples that may belong to the class or task could change the answer: requests from a thread of no user, or "
-        "visits that ended before their task was chosen.",
+        "Samples that may belong to the class or task, such as requests from a thread of no user, could change the "
+        "answer.",
         omitted=_OWN_ROW,
     ),
     Doubt(
         "only-refused-calls", Cause.UNRECORDED, _UNMEASURED, OfSamples,
         lambda on: why_refused_calls_may_miss(on.samples),
-        "An upper limit has no samples, and a [circuit breaker](scenarios.md#circuit-breaker) refused its calls.",
+        "An upper limit has no samples, because a circuit breaker refused its calls.",
         omitted=_WHILE_RUNNING | {Caller.CAPACITY: "a step without a figure has failed"} | _OWN_ROW,
     ),
     Doubt(
         "generator-delays", Cause.GENERATOR, _MISSED | _UNMEASURED, OfSamples,
         lambda on: why_stalls_may_explain(on.samples, on.measured, on.figure, on.delays),
-        "A stall of the load generator, or its own [lateness](../guides/performance.md#lateness), could explain the "
-        "miss. The wait for a free user or a connection is no lateness.",
+        "A [stall or lateness](#lateness-and-stalls) of the load generator could explain the miss.",
         omitted=_OWN_ROW,
     ),
     Doubt(
         "redirects", Cause.REDIRECTS, _MET | _MISSED, OfSamples,
         lambda on: why_redirects_may_decide(on.samples, on.run.info, on.figure),
-        "Requests [ended on another page](thresholds.md#redirects), such as a login, and could change the answer.",
+        "Requests [ended on another page](thresholds.md#redirects), and could change the answer.",
         omitted=_OWN_ROW,
     ),
     Doubt(
         "stage-without-rows", Cause.LOAD, _MET, OfRun,
         lambda on: why_stage_lacked_rows(on.store, on.run.info, on.limit.stage) if on.limit.stage else None,
-        "In the stage, a [queue](load-account.md#queues) had no row for over a tenth of a rate's arrivals, or a feed "
-        "for over a tenth of a class's users or tasks.",
+        "In the stage, a queue or feed had no row for over a tenth of the arrivals, users or tasks.",
         omitted=_WHILE_RUNNING | _NO_STAGES,
     ),
     Doubt(
         "unended-waits", Cause.WAITS, _MET, OfSamples,
         lambda on: why_unended_waits_may_miss(on.run, on.limit, on.samples.selection),
-        "Requests, tasks, blocks or streams [had not ended](load-account.md#unanswered-requests) with the load, and "
-        "took more of the users' time than the percentile leaves out.",
+        "Requests, tasks, blocks or streams that never ended took more of the users' time than the percentile leaves "
+        "out.",
         omitted=_WHILE_RUNNING,
     ),
     Doubt(
         "hung-requests", Cause.WAITS, _MET, OfSamples,
         lambda on: why_hung_requests_may_miss(on.samples, on.run.info),
-        "A `fail_ratio` would be missed if the requests that [hung](thresholds.md#requests-that-hang) had failed.",
+        "A `fail_ratio` would be missed if the hung requests had failed. They waited for over a second, twice their "
+        "p99, and longer than any that ended. Give them a timeout, or tolerate `unrecovered{NAME}`.",
         omitted=_WHILE_RUNNING,
     ),
     Doubt(
         "indeterminate-requests", Cause.WAITS, _MET, OfSamples,
         lambda on: why_indeterminate_requests_may_miss(on.samples, on.run.info, on.others),
-        "A `fail_ratio` would be missed if the [indeterminate](thresholds.md#requests-that-hang) requests had failed "
-        "too, and no threshold limits their `unknown_ratio`.",
+        "A `fail_ratio` would be missed if indeterminate requests, such as writes that timed out, had failed. To "
+        "accept some, limit `unknown_ratio`.",
         omitted=_WHILE_RUNNING | {Caller.CAPACITY: "a step counts them as failures"},
     ),
     Doubt(
         "later-ends", Cause.WAITS, _MET, OfSamples,
         lambda on: why_later_ends_may_miss(on.samples, on.tolerated_s),
-        "Requests, tasks or blocks began before the stage's end and could have missed the limit, but ended later. "
-        "This sees requests that took at least 250 ms, and tasks or blocks that took about a second.",
+        "Requests of at least 250 ms, or tasks or blocks of about a second, outlasted the stage and could miss its "
+        "limit.",
         omitted=_WHILE_RUNNING,
     ),
     Doubt(
         "ceased-pushes", Cause.WAITS, _MET, OfSamples,
         lambda on: why_open_waits_may_miss(on.samples, on.run.info, on.tolerated_s),
-        "[A listener's last wait](thresholds.md#a-listeners-last-wait) had lasted over a second, and could miss the "
-        "limit.",
+        "A listener's last wait had lasted over a second, and could miss the limit. If the pushes are meant to end, "
+        "tolerate `unrecovered{NAME}`.",
         omitted=_WHILE_RUNNING,
     ),
     Doubt(
@@ -191,14 +190,13 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
     Doubt(
         "missing-values", Cause.UNRECORDED, _MET, OfSamples,
         lambda on: why_missing_values_may_miss(on.samples),
-        "Failed or unfinished [streams](../guides/streams.md) left no time, and those could miss the limit.",
+        "Failed or unfinished streams left no time, and could miss the limit.",
         omitted=_WHILE_RUNNING | _OWN_ROW,
     ),
     Doubt(
         "raised-calls", Cause.UNRECORDED, _MET, OfSamples,
         lambda on: why_raised_calls_may_miss(on.samples),
-        "Calls [raised an exception](../guides/locustfiles.md#exceptions) without being reported, so their names and "
-        "times are unknown.",
+        "Calls raised an exception without being reported, so their names and times are unknown.",
         omitted=_WHILE_RUNNING,
     ),
     Doubt(
@@ -209,20 +207,20 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
     ),
     Doubt(
         "quick-failures", Cause.UNRECORDED, _MET, OfSamples, why_quick_failures_may_hide_a_miss,
-        "A time limit may be missed without the failed requests that kept it, as when a server sheds its load. If the "
-        "successes of 250 ms or more prove that, the result is a miss.",
+        "A time limit may be missed without the failed requests, as when a server sheds load.",
         omitted=_WHILE_RUNNING | _OWN_ROW,
     ),
     Doubt(
         "long-waits", Cause.WAITS, _MET, OfSamples, why_long_waits_may_miss,
-        "The users spent more of their time in [a few long waits](thresholds.md#long-waits) than the percentile leaves "
-        "out.",
+        "The users spent more of their time in long waits than the percentile leaves out. These exceed a second, the "
+        "limit and five times their median, outside faults. To accept them, limit `max` or `recovery`, or set "
+        "`warm_up`.",
         omitted=_WHILE_RUNNING,
     ),
     Doubt(
         "missing-unit", Cause.NAME, _MET, OfSamples,
         lambda on: unclear_time(on.limit) if on.run.info.needs_time_units and not on.samples.info else None,
-        "The limit is a bare number of 10 or more, and its name turned out to be that of a request.",
+        "A limit on a request's time is a bare number of 10 or more.",
         omitted={
             Caller.ABORT: _WHILE_RUNNING[Caller.ABORT],
             Caller.CAPACITY: "a search refuses such a limit, or notes it if the plan has it",
@@ -234,47 +232,45 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
     Doubt(
         "folded-names", Cause.NAME, _MET, OfNames,
         lambda on: why_folded_names_may_miss(on.limits, on.result_of),
-        "[`--max-names`](limits.md#request-names) has put several names of `{*}` in one row, and not every request in "
-        "it keeps the limit.",
+        "[`--max-names`](limits.md#request-names) merged names of `{*}`, and not all their requests keep the limit.",
         omitted=_WHILE_RUNNING,
     ),
     Doubt(
         "hidden-name", Cause.NAME, _MET, OfLimit,
         lambda on: why_merged(on.limit.operation),
-        "A part of the name was hidden as a [secret](secrets.md), so it may stand for several. `capacity` refuses such "
-        "a limit.",
+        "A part of the name was hidden as a [secret](secrets.md). Choose another name.",
         omitted=_WHILE_RUNNING | _OWN_ROW,
     ),
     Doubt(
         "cut-stage", Cause.STAGE, _MET | _MISSED | _UNMEASURED, OfLimit,
         lambda on: why_stage_was_cut(on.limit, is_missed=on.outcome is _MISSED),
-        "The load ended before the stage did. That part can still miss a limit, except a minimum of a total.",
+        "The load ended before the stage did. That part can still miss a limit.",
         omitted=_WHILE_RUNNING | _NO_STAGES,
     ),
     Doubt(
         "unsent-arrivals", Cause.STAGE, _MET, OfLoad,
         lambda on: why_load_was_spared(on.limit.stage, on.run.info.load, on.throttled),
-        "Over a tenth of a rate's arrivals [were not sent](thresholds.md#undelivered-load). A limit on a stage looks "
-        "at that stage alone, and `compare` only at stages.",
+        "Over a tenth of a rate's arrivals, in the run or the limit's stage, were not sent. Add users or workers, or "
+        "tolerate `early-end` if all users had ended.",
         omitted=_WHILE_RUNNING | {Caller.CAPACITY: "a step that does not deliver its rate has failed"},
     ),
     Doubt(
         "empty-tasks", Cause.LOAD, _MET, OfLoad,
         lambda on: on.empty[0].why if on.empty else None,
-        "Over a tenth of a rate's tasks [sent no request](thresholds.md#undelivered-load).",
+        "Over a tenth of a rate's tasks sent no request. To accept that, tolerate `empty-tasks{CLASS}`.",
         omitted=_WHILE_RUNNING,
     ),
     Doubt(
         "late-waking", Cause.LOAD, _MET, OfLoad,
         lambda on: why_tasks_were_lost(on.store, on.run.info, on.seconds),
-        "The generator's CPU was saturated, and [late waking](../guides/performance.md#late-waking) cost a class over "
-        "a tenth of its tasks.",
+        "A saturated generator [woke users late](../guides/performance.md#late-waking), which cost a class over a "
+        "tenth of its tasks. Add workers, or tolerate `lag`.",
         omitted=_WHILE_RUNNING,
     ),
     Doubt(
         "hung-tasks", Cause.WAITS, _MET, OfLoad,
         lambda on: why_tasks_may_miss(on.store, on.run.info, on.limit),
-        "Runs of the limit's task [hung](thresholds.md#undelivered-load), or none came to its end.",
+        "Runs of the limit's task hung, or none ended. To accept that, tolerate `unfinished{CLASS}`.",
         omitted=_WHILE_RUNNING,
     ),
 
@@ -282,7 +278,7 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
     Doubt(
         "script-outage", Cause.OUTAGES, _MISSED | _UNMEASURED, OfRecovery,
         lambda on: why_script_may_miss(on.case, on.limit.holds) if on.limit.is_upper else None,
-        "The script may have prolonged an outage, and `recovery` could be met without that.",
+        "The script may have prolonged an outage beyond the `recovery` limit.",
         omitted=_NO_RECOVERY,
     ),
     Doubt(
@@ -294,50 +290,47 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
     Doubt(
         "unmeasured-outage", Cause.OUTAGES, _MET, OfRecovery,
         lambda on: why_unmeasured_outages_may_miss(on),  # noqa: PLW0108 - the import stays lazy
-        "The records show signs of an outage that could not be timed, and that could be longer than the limit.",
+        "An outage that could not be timed could exceed the limit.",
         omitted=_NO_RECOVERY,
     ),
     Doubt(
         "unexplained-slowdown", Cause.OUTAGES, _MET, OfRecovery,
         lambda on: why_slowdown_may_miss(on.case, on.limit),
-        "The response times have a [step](recovery.md#lasting-steps) that outlasted the limit, or may have stayed slow "
-        "for longer than the limit after an unplanned outage.",
+        "A [slowdown](recovery.md#slow-requests) that no fault explains may have outlasted the limit.",
         omitted=_NO_RECOVERY, voids_figure=True,
     ),
 
     # Other figures of the whole run.
     Doubt(
         "doubtful-resends", Cause.SAMPLES, _MET | _MISSED, OfResends, why_doubtful_resends_may_decide,
-        "`resend_ratio` depends on resends that may belong to the warm-up or to a class with a fault, or that followed "
-        "a stall or a shortage of the load generator.",
+        "`resend_ratio` depends on resends that the warm-up, a fault or the load generator may explain.",
         omitted=_ONLY_FINAL,
     ),
     Doubt(
         "no-spared-requests", Cause.SAMPLES, _UNMEASURED, OfClasses,
         lambda _: "no request of a class without faults has ended",
-        "A limit is [`without faults`](thresholds.md#classes-without-faults), and no request of those classes has "
-        "ended.",
+        "No request of the classes `without faults` has ended.",
         omitted=dict.fromkeys(_ONLY_FINAL, "only the result judges a limit `without faults`"),
     ),
     Doubt(
         "damaged-samples", Cause.SERVER_FIGURES, _MET | _MISSED, OfMemory,
         lambda on: on.damage,
-        "The samples of the services' memory are damaged, or the end of the load was not recorded.",
+        "The memory samples are damaged, or the load's end was not recorded.",
         omitted=_ONLY_FINAL,
     ),
     Doubt(
         "memory-gap", Cause.SERVER_FIGURES, _MET | _MISSED, OfMemory, why_memory_gaps_may_decide,
-        "The samples of a service's [memory](thresholds.md#memory) have a gap, in which its peak may lie.",
+        "The memory samples have a gap, in which the peak may lie.",
         omitted=_ONLY_FINAL,
     ),
     Doubt(
         "no-answer", Cause.SERVER_FIGURES, _UNMEASURED, OfAnswer, scrapes.why_answer_is_missing,
-        "A query has failed, was not stored, or returned no series.",
+        "A [Prometheus query](prometheus.md) failed, was not stored, or returned no series.",
         omitted=_ONLY_FINAL,
     ),
     Doubt(
         "partial-answer", Cause.SERVER_FIGURES, _MET | _MISSED | _UNMEASURED, OfSeries, scrapes.why_answer_is_partial,
-        "The answer to a query is partial, or has a warning. A hint (`PromQL info`) is no warning.",
+        "The answer to a query is partial, or has a warning.",
         omitted=_ONLY_FINAL,
     ),
     Doubt(
@@ -352,12 +345,12 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
     ),
     Doubt(
         "long-range", Cause.SERVER_FIGURES, _MET | _MISSED | _UNMEASURED, OfSeries, scrapes.why_range_is_too_long,
-        "The query's [range](prometheus.md#ranges-and-offsets) is too long for the period.",
+        "The query's range is too long for the period.",
         omitted=_ONLY_FINAL,
     ),
     Doubt(
         "missed-scrapes", Cause.SERVER_FIGURES, _MET | _MISSED | _UNMEASURED, OfSeries, scrapes.why_scrapes_are_missing,
-        "A target that the query reads has missed two scrapes in a row, or more than a tenth of them.",
+        "A target missed two scrapes in a row, or over a tenth of them.",
         omitted=_ONLY_FINAL,
     ),
     Doubt(
@@ -372,12 +365,12 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
     ),
     Doubt(
         "few-numbers", Cause.SERVER_FIGURES, _MET | _MISSED | _UNMEASURED, OfSeries, scrapes.why_numbers_are_few,
-        "No series has three numbers in the period, or the one that misses the limit has fewer.",
+        "No series has three numbers, or the one that misses the limit has fewer.",
         omitted=_ONLY_FINAL,
     ),
     Doubt(
         "first-values", Cause.SERVER_FIGURES, _MET | _UNMEASURED, OfSeries, scrapes.why_edges_may_miss,
-        "The limit would be missed with the values whose range reaches beyond the period.",
+        "Values whose range reaches beyond the period would miss the limit.",
         omitted=_ONLY_FINAL,
     ),
 
@@ -385,25 +378,25 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
     Doubt(
         "compared-missing-values", Cause.UNRECORDED, _MET, OfComparedLimit,
         lambda on: on.why_missing_values_matter(),
-        "The run's hanging blocks could exceed the limit, or it lacks more values of streams than the base.",
+        "Hanging blocks could exceed the limit, or the run lacks more values of streams than the base.",
         omitted=_ONLY_COMPARE,
     ),
     Doubt(
         "compared-tasks", Cause.WAITS, _MET, OfTwoRuns,
         lambda on: on.why_tasks_matter(),
-        "The run has `empty-tasks` or `late-waking`, or `hung-tasks` for a threshold at the allowed figure.",
+        "The run has `empty-tasks`, `late-waking` or `hung-tasks`.",
         omitted=_ONLY_COMPARE,
     ),
     Doubt(
         "compared-unassigned-samples", Cause.SAMPLES, _MET | _MISSED, OfTwoRuns,
         lambda on: on.why_doubtful_samples_matter(),
-        "The outcome is another one with the samples that may belong to the class or task.",
+        "`unassigned-samples` could change the outcome.",
         omitted=_ONLY_COMPARE,
     ),
     Doubt(
         "compared-stalls", Cause.GENERATOR, _MET | _MISSED, OfTwoFigures,
         lambda on: on.why_stalls_matter(),
-        "A stall of the generator in either run could have changed the outcome.",
+        "A stall in either run could have changed the outcome.",
         omitted=_ONLY_COMPARE,
     ),
     Doubt(
@@ -427,13 +420,13 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
     Doubt(
         "compared-refused-calls", Cause.UNRECORDED, _MET, OfComparedLimit,
         lambda on: on.why_refused_calls_matter(),
-        "A circuit breaker refused a greater share of the calls in the run than in the base.",
+        "A circuit breaker refused a greater share of the calls than in the base.",
         omitted=_ONLY_COMPARE,
     ),
     Doubt(
         "more-failures", Cause.RUNS, _MET, OfComparedLimit,
         lambda on: on.why_failures_matter(),
-        "So many more requests failed in the run that they may have flattered a time or a rate.",
+        "So many more requests failed that they may have flattered a time or a rate.",
         omitted=_ONLY_COMPARE,
     ),
     Doubt(
@@ -445,20 +438,19 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
     Doubt(
         CHANGED_ENDS, Cause.REDIRECTS, _MET | _UNMEASURED, OfTwoFigures,
         lambda on: on.why_changed_ends_matter(),
-        "A time or a rate includes a name whose requests [now end elsewhere](reports.md#where-requests-end).",
+        "A time or a rate includes requests that [now end elsewhere](reports.md#where-requests-end).",
         omitted=_ONLY_COMPARE,
     ),
     Doubt(
         "compared-redirects", Cause.REDIRECTS, _MET | _MISSED, OfTwoFigures,
         lambda on: on.why_redirects_matter(),
-        "Requests of either run ended on another page, and could change the outcome.",
+        "`redirects` in either run could change the outcome.",
         omitted=_ONLY_COMPARE,
     ),
     Doubt(
         "compared-waits", Cause.WAITS, _MET, OfTwoFigures,
         lambda on: on.why_open_waits_matter(),
-        "The run has `hung-requests`. Or it has `unended-waits`, `ceased-pushes` or `long-waits`, and those waits are "
-        "over twice the base's.",
+        "The run has `hung-requests`, or over twice the base's `unended-waits`, `ceased-pushes` or `long-waits`.",
         omitted=_ONLY_COMPARE,
     ),
     Doubt(
@@ -470,13 +462,13 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
     Doubt(
         "compared-folded-names", Cause.NAME, _MET, OfComparedName,
         lambda on: on.why_folded_names_matter(),
-        "The run has `folded-names`, for a threshold at the allowed figure.",
+        "The run has `folded-names`.",
         omitted=_ONLY_COMPARE,
     ),
     Doubt(
         "name-lost-requests", Cause.RUNS, _MET | _UNMEASURED, OfComparedName,
         lambda on: on.why_lost_requests_matter(),
-        "A name of `{*}`, even a rare one, has more refused calls or failures in the run than chance explains.",
+        "A name of `{*}` has more refused calls or failures than chance explains.",
         omitted=_ONLY_COMPARE,
     ),
 )
