@@ -88,6 +88,7 @@ def _by_connections(service: str, means: HopMeans, usual: _Parts, now: _Parts) -
     """Compare the accepted calls on Unix sockets too, which have no times. A proxy opens a connection for each.
 
     With weights or a pool, the connections of the other instances last from one reading to the next just as often.
+    This needs calls of about a second. An instance that gets nearly all calls, as with `ip_hash`, looks slow too.
     """
     everything, users = total(now.values()), means.out_of(LOAD)
     if not everything.uncounted:
