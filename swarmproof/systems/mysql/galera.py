@@ -1,5 +1,8 @@
 """MariaDB with Galera. All nodes get a copy of one data folder and a saved primary component, so they start
 together, as after a power failure, without state transfers.
+
+The advice on InnoDB's settings is best effort, because Jepsen found lost updates and lost commits in Galera 12.1.2:
+https://jepsen.io/blog/2026-03-16-mariadb-galera-cluster-12.1.2
 """
 
 import uuid
