@@ -52,6 +52,8 @@ SEATS_NODE = (
 AT_SHOP = "--host http://127.0.0.1:8080"
 LOCUST = "locust -f locustfiles/envelope.py --headless"
 HOST = "--host tcp://127.0.0.1:9000"
+FORMS = "swarmproof run notes.py --host http://127.0.0.1:8080 -u 3 -t 5s"
+SITE_PASSWORD = "SITE_PASSWORD=k9Qw7ZpX2mVb4TnR"
 
 SCENES = {
     "tutorial": Scene(
@@ -120,6 +122,16 @@ SCENES = {
     "http": Scene(
         "docs/guides/http.md",
         (FILES, Step("swarmproof run visitor.py --host http://127.0.0.1:8080 -u 3 -t 5s", says=("404",), code=1)),
+    ),
+    "forms": Scene(
+        "docs/guides/forms.md",
+        (
+            Step("", f"{SITE_PASSWORD} python -m tests.documents.forms_server 8080", stays="forms listening"),
+            Step("", f"{SITE_PASSWORD} {FORMS}", ("verdict VALID", "all found exactly once")),
+            Step("", f"SITE_PASSWORD=wrong {FORMS}", ("verdict UNKNOWN", "the form ended on /login/"), code=2),
+            Step("", "touch drop"),
+            Step(FORMS, f"{SITE_PASSWORD} {FORMS}", ("acknowledged writes were lost",), code=1),
+        ),
     ),
     "script metrics": Scene(
         "docs/guides/script-metrics.md",
@@ -597,6 +609,8 @@ SCENES["measurements"] = Scene(
 
 #: Commands that no scene executes, and who does, or why nobody does.
 ELSEWHERE = {
+    "pip install har2locust": "downloads",
+    "har2locust visit.har > recorded.py": "needs software that the tests do not install",
     "python -m benchmarks.master --workers 1000 --floor": "three minutes; shorter: tests/benchmarks/test_budgets.py",
     "python -m tests.report.hops.truth": "minutes; tests/report/hops/truth/test_logs.py has its cases",
     "python -m benchmarks.paired --jobs 2": "half an hour; shorter: tests/benchmarks/test_budgets.py",
