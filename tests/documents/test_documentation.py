@@ -72,3 +72,7 @@ def test_the_index_leads_to_every_page() -> None:
     index = (ROOT / "docs/README.md").read_text(encoding="utf-8")
     pages = (page.relative_to(ROOT / "docs").as_posix() for page in (ROOT / "docs").rglob("*.md"))
     assert [page for page in pages if f"]({page})" not in index] == ["README.md"]
+
+
+def test_the_manual_stays_short() -> None:
+    assert sum(len(page.read_text(encoding="utf-8").split()) for page in (ROOT / "docs").rglob("*.md")) <= 80_000
