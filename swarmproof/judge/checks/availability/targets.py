@@ -52,7 +52,7 @@ class _Coverage:
             of_users = [f"the users connected to {_addresses(self.elsewhere)}"] if self.elsewhere else []
             self.gaps[0] += f": {name_some(of_users + self.outside_calls)}, outside the plan"
         elif self.elsewhere:
-            self.not_checked.append(f"what the users sent to {_addresses(self.elsewhere)}, outside the plan")
+            self.not_checked.append(f"the health of the servers at {_addresses(self.elsewhere)}, outside the plan")
 
 
 def assess(case: Case) -> Assessment | None:

@@ -69,7 +69,9 @@ def compare_scripts(master: ScriptDigests, worker: ScriptDigests) -> ScriptMisma
     found = []
     if changed := only_master & only_worker:
         found.append(f"its {name_some(sorted(changed))} differs from the master's")
-    if not (master["is_built_in"] and worker["is_built_in"]):  # the main job's workers start from another file
+    # The main job's workers start from another file, which imports the master's.
+    is_imported = all(worker["modules"].get(Path(name).stem) == digest for name, digest in master["locustfiles"])
+    if not (worker["is_built_in"] and (master["is_built_in"] or is_imported)):
         for side, names in (("master", only_master - changed), ("worker", only_worker - changed)):
             found += [f"only the {side} runs {name_some(sorted(names))}"] if names else []
     if modules := [name for name, digest in master["modules"].items() if worker["modules"].get(name, digest) != digest]:

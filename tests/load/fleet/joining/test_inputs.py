@@ -102,3 +102,10 @@ def test_a_clones_main_job_is_other_code_only_if_it_was_edited(tmp_path, edit):
         for file in (str(installed / "mixed.py"), "_main.py")
     )
     assert bool(compare_scripts(master, worker)) == bool(edit)
+
+
+@pytest.mark.parametrize(("imported", "differs"), [({"mixed": "edited"}, False), ({"mixed": "b"}, True), ({}, True)])
+def test_a_worker_of_the_main_job_may_import_the_masters_edited_users(imported, differs):
+    master = {"locustfiles": [["mixed.py", "edited"]], "modules": {}, "is_built_in": False, "user_classes": ["A"]}
+    worker = master | {"locustfiles": [["_main.py", "a"]], "modules": imported, "is_built_in": True}
+    assert bool(compare_scripts(master, worker)) == differs
