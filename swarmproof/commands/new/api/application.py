@@ -101,7 +101,9 @@ class Application:
             target["port"] = int(found[3])
         if folder.resolve() != Path.cwd():
             target["cwd"] = os.path.relpath(Path.cwd(), folder.resolve())
-        return target | {"host": _OWN_HOST.replace("http", scheme), "ready": "tcp", "ready_within": _READY_WITHIN}
+        # A server such as gunicorn listens long before it answers, which would count as a late recovery.
+        ready = f"http:{target.get('port', '{port}')}" if scheme == "http" else "tcp"
+        return target | {"host": _OWN_HOST.replace("http", scheme), "ready": ready, "ready_within": _READY_WITHIN}
 
     @property
     def description_folder(self) -> str:

@@ -367,6 +367,7 @@ def test_with_a_command_the_plan_starts_and_kills_the_application(tmp_path) -> N
     assert (done.returncode, done.stderr) == (0, "")
     plan = tomllib.loads((tmp_path / "load/plan.toml").read_text())
     assert (plan["target"][0]["command"], plan["target"][0]["cwd"]) == (command, "..")
+    assert plan["target"][0]["ready"] == "http:{port}"
     assert (plan["fault"][0]["kind"], "host" in plan["load"]) == ("kill", False)
     assert run("swarmproof", "run", "load/plan.toml", "--dry-run", directory=tmp_path).returncode == 0
 
