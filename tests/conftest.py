@@ -30,6 +30,7 @@ from hypothesis import HealthCheck, settings
 from swarmproof.core.details import DETAILS_VARIABLE, ask_for_details
 from swarmproof.core.redaction.known import forget
 from swarmproof.load.tracking.call_log import LISTENERS
+from swarmproof.load.tracking.recorder import recorder as load_recorder
 from tests.support import components, cpu_times, jobs, performance, resume
 from tests.support.covering import recorder
 from tests.support.processes import ROOT
@@ -101,6 +102,14 @@ def no_leaked_subscribers() -> Iterator[None]:
     """They would keep the clients of later tests off their fast paths."""
     yield
     LISTENERS.clear()
+
+
+@pytest.fixture(autouse=True)
+def no_held_events() -> Iterator[None]:
+    """A load that was prepared but not recorded would pass the ledger events of later tests to the next run."""
+    yield
+    if load_recorder.is_holding:
+        load_recorder.stop()
 
 
 @pytest.fixture(autouse=True, scope="module")
