@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Final
 
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from swarmproof.report.topics.recovery import injected, recovery_time
 
 MAX_EXCESS_S: Final = 0.5

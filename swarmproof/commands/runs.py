@@ -16,9 +16,10 @@ from swarmproof.report.comparison.outputs.markdown import comparison_markdown, t
 from swarmproof.report.comparison.outputs.pages import comparison_page, trend_page
 from swarmproof.report.comparison.result.of_pair import result_of_pair
 from swarmproof.report.comparison.result.of_trend import TrendResult, result_of_trend
-from swarmproof.report.contents import Contents, read_contents
+from swarmproof.report.contents import Contents
 from swarmproof.report.markdown import run_markdown, write_markdown
 from swarmproof.report.outcome import draft_missing_losses, draft_reports
+from swarmproof.report.reading import read_contents, read_figures
 from swarmproof.report.text.printer import Printer
 
 #: The page of several runs, in the folder that holds them all.
@@ -68,7 +69,7 @@ def _report_trend(
     errors: list[bool] = []
 
     def one_at_a_time() -> Iterator[Contents]:
-        for contents in (read_contents(run, shows_result=markdown is not None) for run in runs):
+        for contents in map(read_figures if markdown is None else read_contents, runs):
             yield contents
             if markdown is not None:
                 summaries.append(run_markdown(contents))
@@ -96,7 +97,7 @@ def trend_of_paths(paths: Sequence[Path], printer: Printer, html: Path | None, m
     """Show the trend of the run directories among the paths, if any, and return the other paths."""
     if runs := [path for path in paths if (path / RUN_JSON).is_file()]:
         opened = _open(runs)
-        trend = result_of_trend(read_contents(run, shows_result=False) for run in opened)
+        trend = result_of_trend(map(read_figures, opened))
         if markdown is not None:
             _write(markdown, trend_markdown(trend), "--markdown")
         _show_trend(trend, opened, printer, html)
@@ -135,7 +136,7 @@ def compare_runs(
     Errors: GateError, RunDirectoryError.
     """
     changes = [read_change(text) for text in limits]
-    a, b = (read_contents(RunDirectory.open(path), shows_result=False) for path in (first, second))
+    a, b = (read_figures(RunDirectory.open(path)) for path in (first, second))
     result = result_of_pair(a, b, changes)
     if as_json:
         printer.write(json.dumps(result.to_json(), indent=2) + "\n")

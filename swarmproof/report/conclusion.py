@@ -37,9 +37,10 @@ from swarmproof.records.run_directory import (
 )
 from swarmproof.records.storage.replacing import EARLIER, replacing, set_aside
 from swarmproof.records.storage.salvage import SalvagedRun
-from swarmproof.report.contents import Contents, read_contents
+from swarmproof.report.contents import Contents
 from swarmproof.report.junit import render_junit, write_junit
 from swarmproof.report.pages.html import write_html
+from swarmproof.report.reading import add_causes, read_figures
 from swarmproof.report.result import Result
 from swarmproof.report.text.console import print_report
 from swarmproof.report.text.printer import Printer
@@ -116,12 +117,14 @@ def judge_and_publish(
             _store_lost_writes(run, verdict, problems)
     unstored = _store(run, verdict, problems)
     problems += unstored
-    contents = read_contents(run, verdict if unstored else None, loader=loader)
+    contents = read_figures(run, verdict if unstored else None, loader=loader)
     problems += [problem for problem in contents.problems if problem not in problems]
     contents.problems = problems
     if verdict is None:
         contents.verdict = {}
-    if (failed := _write_reports(contents) or _write_summary(contents, markdown)) or contents.has_own_error:
+    if add_causes(contents).has_own_error:
+        _store(run, verdict, problems)
+    if failed := _write_reports(contents) or _write_summary(contents, markdown):
         problems += failed
         _store(run, verdict, problems)  # the files that can be written must show this harness error too
         _write_reports(contents)

@@ -11,7 +11,7 @@ from xml.etree import ElementTree
 from swarmproof.judge.questions import FAILING, HARNESS_ERROR
 from swarmproof.judge.verdict import distinct_names
 from swarmproof.records.run_directory import JUNIT_XML, RunDirectory, write_atomically
-from swarmproof.report.contents import Contents, read_contents
+from swarmproof.report.contents import Contents
 from swarmproof.report.published.lines import (
     ABORTED,
     NOT_JUDGED,
@@ -24,6 +24,7 @@ from swarmproof.report.published.lines import (
     waiting_advice,
 )
 from swarmproof.report.published.problems import Problem, limit_text
+from swarmproof.report.reading import read_contents
 from swarmproof.report.stored_verdict import StoredCheck
 from swarmproof.report.topics.recovery import recovery_time_text
 from swarmproof.report.wording import encodable

@@ -26,8 +26,9 @@ from swarmproof.records.run_directory import (
 )
 from swarmproof.records.storage.formats import check_run_formats
 from swarmproof.records.storage.replacing import Kept, Replacement, replacing, write_output
-from swarmproof.report.contents import BROKEN, Contents, read_contents
+from swarmproof.report.contents import BROKEN, Contents
 from swarmproof.report.json_values import mapping
+from swarmproof.report.reading import read_contents
 from swarmproof.report.result import result_of
 from swarmproof.report.stored_verdict import StoredVerdict
 from swarmproof.report.text.console import answer_lines, print_lines

@@ -63,7 +63,7 @@ from swarmproof.report.topics.recovery import (
     users_of,
 )
 from swarmproof.report.topics.remarks import Remark, remarks_of
-from swarmproof.report.topics.waiting import waiting_of, waiting_text
+from swarmproof.report.topics.waiting import waiting_text
 
 LABELS: Final = {REPLIES: "clients", DATA: "lost", RECOVERY: "recovery", LIMITS: "limits", TEST: "test"}
 QUESTIONS: Final = {
@@ -189,7 +189,7 @@ class _Writer:
         advice = steps_of(decision, self._contents) or [suggestion(self._contents, decision)]
         steps = tuple(map(redact, completed(with_overload(advice, self._contents), self._contents, details)))
         remarks = tuple(remarks_of(self._contents, result, untold, details))
-        waiting = waiting_of(self._contents)
+        waiting = self._contents.waiting
         where = (redact(waiting_text(waiting)), waiting.service, waiting.place) if waiting else ("", "", "")
         causes = limit_example_text(self._contents), split_text(self._contents.run), self._contents.overload.text
         return Summary(result.shown_headline, result.colour, redact(reason), rows, steps, remarks, *where, *causes)

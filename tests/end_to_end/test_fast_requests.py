@@ -6,7 +6,7 @@ from swarmproof.records.examples.stored import read_examples
 from swarmproof.records.run.load_kinds import FAST_REQUESTS_UNUSED
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.comparison.comparing import differences
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from tests.end_to_end.counting_shop import ledgers_of, run_locust, shop
 from tests.support.programs import swarmproof
 

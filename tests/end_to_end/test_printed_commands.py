@@ -13,7 +13,7 @@ import pytest
 from swarmproof import run_plan
 from swarmproof.records.run_directory import REPORT_HTML, RunDirectory
 from swarmproof.report.advice.next_steps import completed
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from tests.support.processes import ROOT
 from tests.support.real_runs import RealRun, count_in, real_run
 

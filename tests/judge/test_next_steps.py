@@ -23,7 +23,8 @@ from swarmproof.records.run.service_kinds import EXIT
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.storage.appending import describe_stopped
 from swarmproof.report.advice.next_steps import completed
-from swarmproof.report.contents import Contents, read_contents
+from swarmproof.report.contents import Contents
+from swarmproof.report.reading import read_contents
 from swarmproof.report.summary import summary_of
 from swarmproof.report.topics.commands import try_arguments
 from swarmproof.targets.stores.advice import NOT_SYNCED

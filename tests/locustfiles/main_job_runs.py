@@ -5,7 +5,7 @@ import re
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from swarmproof.report.summary import summary_of
 from tests.support.processes import wait_until
 from tests.support.real_runs import Result

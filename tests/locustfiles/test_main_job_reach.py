@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.records.run.run_info import read_run_info
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from swarmproof.report.summary import summary_of
 from swarmproof.report.topics.recovery import recovery_time
 from tests.support.processes import ROOT

@@ -20,9 +20,9 @@ from swarmproof.records.run.run_info import RunInfo, read_run_info, update_load_
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError
 from swarmproof.records.storage.json_record import JsonRecord
 from swarmproof.report.comparison.comparing import differences, identity
-from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
 from swarmproof.report.outcome import export
+from swarmproof.report.reading import read_contents
 from swarmproof.report.text.console import report_lines
 from swarmproof.supervisor.plan.schema import PlanError, parse_plan
 from tests.judge.synthetic import simulate, write_run

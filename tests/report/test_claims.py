@@ -11,8 +11,8 @@ from swarmproof.records.histories.operations import Operation
 from swarmproof.records.run.leadership import Leader, append_leader
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report import render_report
-from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
+from swarmproof.report.reading import read_contents
 from tests.judge.build import append, get
 from tests.judge.synthetic import S, fault, write_run
 from tests.report.made import render_html

@@ -6,7 +6,7 @@ import pytest
 
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.comparison.comparing import compare
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from tests.support.real_runs import RealRun
 
 SCRIPT = """

@@ -14,7 +14,7 @@ from swarmproof.report.comparison.outputs.console import comparison_lines, trend
 from swarmproof.report.comparison.outputs.pages import comparison_page, trend_page
 from swarmproof.report.comparison.result.of_pair import result_of_pair
 from swarmproof.report.comparison.result.of_trend import result_of_trend
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from tests.report.comparison.loaded_runs import S, loaded_run
 
 

@@ -9,8 +9,8 @@ from rich.console import Console
 
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.report import print_report, render_report
-from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
+from swarmproof.report.reading import read_contents
 from tests.report import made
 from tests.report.made import render_html
 

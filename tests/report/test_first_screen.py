@@ -16,9 +16,10 @@ from swarmproof.records.prometheus import Answers, QueryAnswer, Series, write_an
 from swarmproof.records.run.leadership import Leader
 from swarmproof.records.run.phases import PHASES, phases_between
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report.contents import Contents, read_contents
+from swarmproof.report.contents import Contents
 from swarmproof.report.pages import html
 from swarmproof.report.pages.run_timeline import run_timeline, write_lanes
+from swarmproof.report.reading import read_contents
 from swarmproof.report.stored_verdict import StoredCheck, StoredVerdict
 from swarmproof.report.summary import summary_of
 from swarmproof.report.topics.queries import queries_view

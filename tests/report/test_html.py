@@ -13,8 +13,8 @@ from swarmproof.records.measurements.latency import CANCELLED, LatencyLog, Laten
 from swarmproof.records.run.leadership import Leader, append_leader
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report import write_html
-from swarmproof.report.contents import read_contents
 from swarmproof.report.pages.html import reproduction
+from swarmproof.report.reading import read_contents
 from swarmproof.report.summary import summary_of
 from swarmproof.report.templating import element
 from swarmproof.report.text.console import report_lines

@@ -7,8 +7,8 @@ import pytest
 
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report import write_junit
-from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
+from swarmproof.report.reading import read_contents
 from tests.report import made
 
 

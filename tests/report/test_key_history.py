@@ -4,8 +4,8 @@ from pathlib import Path
 
 from swarmproof.records.histories.operations import Operation, OperationLog
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report.contents import read_contents
 from swarmproof.report.pages.key_history import key_history, zones_of
+from swarmproof.report.reading import read_contents
 from swarmproof.report.stored_verdict import Counterexample
 
 S = 10**9

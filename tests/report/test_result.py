@@ -14,9 +14,9 @@ from swarmproof.report import print_report, render_report, write_html
 from swarmproof.report.comparison.comparing import identity
 from swarmproof.report.comparison.trend_of_runs import row_of
 from swarmproof.report.conclusion import judge_and_publish
-from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
 from swarmproof.report.markdown import run_markdown
+from swarmproof.report.reading import read_contents
 from swarmproof.report.result import result_of
 from swarmproof.report.stored_verdict import StoredVerdict
 from swarmproof.report.text.printer import Printer

@@ -10,7 +10,7 @@ from swarmproof.records.measurements.latency import CANCELLED, OK, LatencyRecord
 from swarmproof.records.rates import rate_at
 from swarmproof.records.run.leadership import Leader, append_leader
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report.contents import Contents, read_contents
+from swarmproof.report.contents import Contents
 from swarmproof.report.pages.series import (
     arrivals,
     fault_bands,
@@ -18,6 +18,7 @@ from swarmproof.report.pages.series import (
     phases_of,
     time_series,
 )
+from swarmproof.report.reading import read_contents
 from tests.report import made
 
 

@@ -12,9 +12,9 @@ from swarmproof.judge.order.linearizability import Limits
 from swarmproof.judge.verdict import Check
 from swarmproof.report import write_html, write_junit
 from swarmproof.report.comparison.comparing import compare
-from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
 from swarmproof.report.outcome import check_path
+from swarmproof.report.reading import read_contents
 from swarmproof.report.text.printer import Printer
 from swarmproof.supervisor.api.from_records import result
 from tests.judge.synthetic import write_run

@@ -16,10 +16,11 @@ from swarmproof.judge.verdict import Check, Verdict
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.advice.suggestions import suggestion
-from swarmproof.report.contents import Contents, read_contents
+from swarmproof.report.contents import Contents
 from swarmproof.report.junit import render_junit
 from swarmproof.report.markdown import run_markdown
 from swarmproof.report.outcome import check_path
+from swarmproof.report.reading import read_contents
 from swarmproof.report.summary import summary_of
 from swarmproof.report.text.closing import WIDTH, summary_lines
 from swarmproof.report.text.console import answer_lines, detail_lines

@@ -36,7 +36,7 @@ from swarmproof import RunResult
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import REPORT_HTML, RUN_JSON, VERDICT_JSON, RunDirectory
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from swarmproof.supervisor.api import from_records
 from swarmproof.supervisor.plan.toml import dump_toml
 from swarmproof.targets.runtime.control import ask

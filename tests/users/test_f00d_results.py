@@ -9,7 +9,7 @@ import pytest
 
 from swarmproof.records.measurements.violations import PAYLOAD
 from swarmproof.records.service.reply_gaps import Gap, GapKind
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from tests.support.real_runs import RealRun, Result, real_run
 from tests.users.dishonest.f00d_device import (
     ERROR_STATUS,

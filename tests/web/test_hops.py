@@ -5,7 +5,7 @@ import sys
 import pytest
 from playwright.sync_api import expect
 
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from swarmproof.supervisor.api import from_records
 from tests.support.browser import chromium, keep, nameless, too_faint
 from tests.support.real_runs import RealRun

@@ -9,7 +9,7 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from swarmproof.report.summary import summary_of
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.support.browser import chromium, keep

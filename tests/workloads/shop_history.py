@@ -5,7 +5,7 @@ from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.ledgers import LedgerLog, Reading
 from swarmproof.records.histories.operations import OK
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from swarmproof.supervisor.api.from_records import result
 
 

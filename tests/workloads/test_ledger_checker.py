@@ -19,10 +19,10 @@ from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run.leadership import Leader
 from swarmproof.records.run_directory import RUN_JSON
 from swarmproof.report.comparison.comparing import compare
-from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
 from swarmproof.report.markdown import run_markdown
 from swarmproof.report.outcome import export
+from swarmproof.report.reading import read_contents
 from swarmproof.workloads.ledger.checking.evidence import MAX_REFS
 from tests.report.made import render_html
 from tests.workloads.shop_history import Shop

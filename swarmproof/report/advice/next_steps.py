@@ -24,7 +24,6 @@ from swarmproof.report.contents import Contents
 from swarmproof.report.hops.advice import advice_for
 from swarmproof.report.topics.commands import capacity_arguments, plan_source, try_arguments
 from swarmproof.report.topics.servers import servers_of_findings
-from swarmproof.report.topics.waiting import waiting_of
 
 #: The start of `TRY`, of what `try_repeatedly` returns, and of the other commands that need the run's plan or records.
 _COMMAND: Final = re.compile(r'`swarmproof (try|explore|capacity|check|mark)(?: "outage")?(?=`| --repeat | --at )')
@@ -89,7 +88,7 @@ def with_overload(steps: Sequence[str], contents: Contents) -> list[str]:
 
 def _advised(decision: Decision, contents: Contents) -> tuple[str, str]:
     """Return the step of the problem that the line `waiting` is about, and the advice that follows from that line."""
-    if (waiting := waiting_of(contents)) is None:
+    if (waiting := contents.waiting) is None:
         return "", ""
     steps = [finding.next_step for finding in waiting.findings]
     return next((step for step in decision.next_steps if step in steps), ""), advice_for(waiting)
@@ -200,7 +199,7 @@ def _concerned(findings: Sequence[Finding], servers: Sequence[Server], contents:
 
 def _members_with_waits(findings: Sequence[Finding], contents: Contents) -> set[str]:
     """Return the processes of the service that the `waiting` line names, if it is about one of these findings."""
-    if not any(finding.question in (RECOVERY, LIMITS) for finding in findings) or not (waiting := waiting_of(contents)):
+    if not any(finding.question in (RECOVERY, LIMITS) for finding in findings) or not (waiting := contents.waiting):
         return set()
     targets = (target for target in contents.info.targets if target.name == waiting.service)
     return {member.name for target in targets for member in target.members}

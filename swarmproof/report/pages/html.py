@@ -21,7 +21,7 @@ from swarmproof.records.service.interruptions import InterruptionKind
 from swarmproof.report.causes.slowest import slowest_view
 from swarmproof.report.causes.split import split_of
 from swarmproof.report.changes.cells import grid_of
-from swarmproof.report.contents import Contents, read_contents, start_time
+from swarmproof.report.contents import Contents, start_time
 from swarmproof.report.failures import failure_rows
 from swarmproof.report.ledgers import delay_series, ledger_section
 from swarmproof.report.numbers import count, some, utc_time
@@ -38,6 +38,7 @@ from swarmproof.report.pages.series import (
 from swarmproof.report.pages.timeline import timeline
 from swarmproof.report.pages.transaction_cycle import transaction_cycle
 from swarmproof.report.pages.violation_section import violation_sections
+from swarmproof.report.reading import read_contents
 from swarmproof.report.stored_verdict import Coverage, StoredObservation
 from swarmproof.report.summary import QUESTIONS, summary_of
 from swarmproof.report.templating import render

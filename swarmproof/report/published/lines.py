@@ -26,7 +26,7 @@ from swarmproof.report.topics.clients import clients_text
 from swarmproof.report.topics.load_account import load_summary
 from swarmproof.report.topics.losses import kept_text, losses_by_check
 from swarmproof.report.topics.recovery import elections_text, recovery_text
-from swarmproof.report.topics.waiting import waiting_of, waiting_text
+from swarmproof.report.topics.waiting import waiting_text
 from swarmproof.report.topics.worst_rows import in_reading_order
 from swarmproof.report.wording import what_happened
 lazy from swarmproof.report.published.error_kinds import OTHER_ERROR, error_kind, status_kind
@@ -84,7 +84,7 @@ def answer_lines(contents: Contents) -> list[Line]:
         lines.append(("note", "this is the result with later marks or other options, and not the stored one"))
     if overload := contents.overload.text:
         lines.append(("overload", overload))
-    if waiting := waiting_of(contents):
+    if waiting := contents.waiting:
         lines.append(("waiting", public(waiting_text(waiting))))
     lines += [(label, public(text)) for label, text in _answers(contents)]
     lines += [("repair", contents.loss_file)] * bool(contents.loss_file)
@@ -101,7 +101,7 @@ def answer_lines(contents: Contents) -> list[Line]:
 
 def waiting_advice(contents: Contents) -> str:
     """Return what to do about the service at which requests waited; "" if there is none."""
-    return advice_for(waiting) if (waiting := waiting_of(contents)) else ""
+    return advice_for(waiting) if (waiting := contents.waiting) else ""
 
 
 def _answers(contents: Contents) -> Iterator[Line]:

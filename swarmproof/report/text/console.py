@@ -12,10 +12,11 @@ from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import REPORT_HTML, RunDirectory
 from swarmproof.report.causes.slowest import example_text, shown_examples
 from swarmproof.report.causes.split import split_lines
-from swarmproof.report.contents import Contents, read_contents
+from swarmproof.report.contents import Contents
 from swarmproof.report.ledgers import ledger_lines
 from swarmproof.report.names import with_short_names
 from swarmproof.report.numbers import some
+from swarmproof.report.reading import read_contents
 from swarmproof.report.summary import summary_of
 from swarmproof.report.terminal import printable
 from swarmproof.report.text.closing import summary_lines

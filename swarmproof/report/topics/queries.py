@@ -13,7 +13,7 @@ from swarmproof.judge.checks.performance.query_periods import Period
 from swarmproof.judge.checks.performance.thresholds import query_period
 from swarmproof.judge.limit_language.limits import BEFORE, DURING, PHASES, Limit, stored_limits
 from swarmproof.judge.limit_language.query_names import query_named
-from swarmproof.records.prometheus import MIN_SCRAPES, QueryAnswer, Series, read_answers
+from swarmproof.records.prometheus import MIN_SCRAPES, QueryAnswer, Series
 from swarmproof.report.changes.cells import Cell, Grid, Line
 from swarmproof.report.changes.detection import FACTOR
 from swarmproof.report.numbers import count
@@ -52,7 +52,7 @@ class QueriesView(NamedTuple):
 
 def queries_view(contents: Contents) -> QueriesView:
     """Queries with a limit that was not met come first, and then those that changed."""
-    answers = read_answers(contents.run).by_name
+    answers = contents.queries
     if not answers:
         return QueriesView(Grid([], [], []), "", [])
     periods = _periods(contents)

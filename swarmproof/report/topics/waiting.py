@@ -6,7 +6,6 @@ from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Final
 
-from swarmproof.core.exit_codes import EXIT_VALID
 from swarmproof.core.listing import name_some
 from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.judge.answers import Decision
@@ -84,10 +83,7 @@ def waiting_of(contents: Contents) -> WaitingPlace | None:
 
     If none was seen to wait, that is only worth saying beside a missed time limit. A recovery also fails by errors.
     """
-    waiting = waiting_or_problem(partial(_first_waiting, contents))
-    if waiting and waiting.problem and contents.result.exit_code == EXIT_VALID:
-        contents.add_own_error(waiting.problem)
-    return waiting
+    return waiting_or_problem(partial(_first_waiting, contents))
 
 
 def waiting_or_problem(find: Callable[[], WaitingPlace | None]) -> WaitingPlace | None:

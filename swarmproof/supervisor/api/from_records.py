@@ -13,7 +13,7 @@ from swarmproof.judge.checks.delivery.schedules import schedule_figures
 from swarmproof.records.breakdown.table import StageRow
 from swarmproof.records.measurements.latency import Summary
 from swarmproof.records.measurements.metric_store import MetricInfo
-from swarmproof.records.prometheus import QueryAnswer, read_answers
+from swarmproof.records.prometheus import QueryAnswer
 from swarmproof.records.run_directory import REPORT_HTML
 from swarmproof.report.causes.slowest import slowest_records
 from swarmproof.report.causes.split import split_of
@@ -89,7 +89,7 @@ def result(exit_code: int, contents: Contents) -> RunResult:
         stages=tuple(map(_stage_stats, contents.breakdown.stages)),
         ramp_parts=tuple(map(_stage_stats, contents.breakdown.ramp_parts)),
         labels=dict(contents.info.labels),
-        prometheus={name: _query_result(answer) for name, answer in read_answers(contents.run).by_name.items()},
+        prometheus={name: _query_result(answer) for name, answer in contents.queries.items()},
         queues={
             queue.name: QueueStats(queue.put, queue.taken, queue.cleaned_up, queue.left, queue.lost)
             for queue in contents.info.load.queues

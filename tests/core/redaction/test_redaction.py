@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from swarmproof.core.redaction import redact, redact_bytes, redact_data, remember
 from swarmproof.core.redaction.known import forget
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 
 
 @pytest.mark.parametrize("secret", ["1", "postgres", "it's-Made2", "at@Made3", "a/b%Made5", "x#y?z", "pässword"])

@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 import pytest
 
 from swarmproof.records.run.run_info import read_run_info
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from tests.end_to_end.game_day import server
 from tests.end_to_end.game_day.failover import (
     AT_S,

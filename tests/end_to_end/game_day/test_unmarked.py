@@ -5,7 +5,7 @@ import shlex
 
 import pytest
 
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from tests.end_to_end.game_day.failover import EXPECTED, code_of_export, fail_over, game_day, start, swarmproof
 
 

@@ -9,7 +9,7 @@ from swarmproof.records.run.deploys import MIGRATION, ROLLBACK, ROLLOUT, Deploy,
 from swarmproof.records.run.observations import Observation, append_observation
 from swarmproof.records.run.service_kinds import BROKEN_VERSION, EXIT, RESTART, UNHEALTHY
 from swarmproof.records.run.traffic import LOAD, UNIDENTIFIED, Burst, Flow, Listener, Traffic, write_traffic
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from swarmproof.report.topics.deploys import side_by_side_bands
 from tests.judge.checks.cases.deploys import START, a_fault, at
 from tests.judge.synthetic import MS, write_run

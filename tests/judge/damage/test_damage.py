@@ -10,8 +10,8 @@ import pytest
 from swarmproof.judge import judge, judge_file
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.workloads import installed
-from swarmproof.report.contents import read_contents
 from swarmproof.report.outcome import export
+from swarmproof.report.reading import read_contents
 from swarmproof.report.result import result_of
 from swarmproof.report.stored_verdict import StoredVerdict
 from swarmproof.supervisor.plan.schema import TARGET_KINDS

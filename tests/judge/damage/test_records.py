@@ -17,8 +17,8 @@ from swarmproof.judge import judge, judge_file
 from swarmproof.judge.outages.costs import write_outages
 from swarmproof.records.measurements.latency import LatencyLog
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
-from swarmproof.report.contents import read_contents
 from swarmproof.report.outcome import check_path, export
+from swarmproof.report.reading import read_contents
 from swarmproof.report.text.printer import Printer
 from tests.judge.damage import damages, runs
 from tests.judge.damage.runs import Real, run_real

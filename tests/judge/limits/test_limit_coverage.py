@@ -16,7 +16,8 @@ from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder,
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.comparison.gate import exit_code, judge_changes, read_change
-from swarmproof.report.contents import Contents, read_contents
+from swarmproof.report.contents import Contents
+from swarmproof.report.reading import read_contents
 from tests.judge.checks.cases.evidence import NOW, a_run
 from tests.judge.outages.simulator.sketch import Sketch
 from tests.judge.synthetic import S

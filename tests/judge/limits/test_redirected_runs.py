@@ -8,7 +8,7 @@ from collections import Counter
 import pytest
 
 from swarmproof.judge.checks.performance.redirect_signs import redirects_without_sign
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from tests.support.real_runs import count_in, real_run
 
 SERVER = """

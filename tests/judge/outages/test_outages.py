@@ -11,7 +11,7 @@ from swarmproof.records.measurements import latency
 from swarmproof.records.measurements.latency import LatencyLog, LatencyStore
 from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import OUTAGES_CSV, RUN_JSON, RunDirectory
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from tests.judge.build import history_of
 from tests.judge.outages.cases import latencies as seconds
 

@@ -9,7 +9,7 @@ import pytest
 
 from swarmproof.core.exit_codes import EXIT_UNKNOWN
 from swarmproof.records.run.load_info import UsedUpFeed
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from tests.load.feeds.logins import ACCOUNTS, RETURNING, Logins, serving_logins, write_script
 from tests.support.real_runs import RealRun, Result, real_run
 

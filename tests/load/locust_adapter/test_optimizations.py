@@ -11,7 +11,7 @@ import pytest
 from swarmproof.load.locust_adapter.connections import openssl
 from swarmproof.load.locust_adapter.runtime.optimizations import PYTHON, SWITCH, TESTED, Optimization, report_unused
 from swarmproof.records.run.load_kinds import OPTIMIZATION_UNUSED
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from tests.support.processes import ROOT, ServerProcess
 from tests.support.real_runs import RealRun, count_in
 

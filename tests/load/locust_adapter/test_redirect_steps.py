@@ -10,7 +10,8 @@ from swarmproof.load.tracking.redirect_steps import RedirectStep
 from swarmproof.records.measurements.latency import OK, LatencyRecorder, LatencyStore
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.service.redirect_counts import BadStep, StepCounts, StepEnd
-from swarmproof.report.contents import Contents, read_contents
+from swarmproof.report.contents import Contents
+from swarmproof.report.reading import read_contents
 from swarmproof.report.topics.remarks import bad_redirects
 from tests.support.real_runs import count_in, real_run
 

@@ -17,7 +17,7 @@ from swarmproof.records.loads.profile import LoadProfile
 from swarmproof.records.loads.resolution import DeclaredClass, LoadOptions, ends_before, resolve
 from swarmproof.records.loads.succession import in_start_order
 from swarmproof.records.run.faults import read_faults
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from swarmproof.supervisor.api import from_records
 from tests.load.scheduling.scheduled_runs import SCRIPT, Run
 from tests.workloads.ledger.bookings import logged, plan, script

@@ -20,8 +20,8 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.checks.performance.thresholds import evaluate
 from swarmproof.records.measurements.metric_store import MetricStore
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report.contents import read_contents
 from swarmproof.report.pages.html import write_html
+from swarmproof.report.reading import read_contents
 from tests.load.process.clockwork_runs import free_port
 from tests.load.script.pages import pages
 from tests.support.browser import chromium, keep, nameless, too_faint

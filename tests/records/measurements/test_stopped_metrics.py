@@ -6,7 +6,7 @@ import pytest
 
 from swarmproof.records.measurements.metrics import COMPLETE, GROUP, TIME
 from swarmproof.records.run.span import Span
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from tests.judge.checks.cases.metrics import SECONDS, add, run
 from tests.judge.limits.load import judged
 from tests.locustfiles.changed_checkout import serving

@@ -21,8 +21,8 @@ from swarmproof.records.run.resources import Reading as Usage
 from swarmproof.records.run.resources import ResourceReader, Sample, append_samples
 from swarmproof.records.run.traffic import Traffic, read_traffic, write_traffic
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError
-from swarmproof.report.contents import read_contents
 from swarmproof.report.outcome import export
+from swarmproof.report.reading import read_contents
 from swarmproof.supervisor.search.shrink.finding import read_finding
 from tests.judge.synthetic import simulate, write_run
 

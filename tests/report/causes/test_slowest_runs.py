@@ -4,7 +4,7 @@ from datetime import datetime
 
 import pytest
 
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from swarmproof.report.summary import summary_of
 from tests.core.redaction.outputs import files_in, showing
 from tests.report.causes.runs import CLIENTS, HERE, logged_run

@@ -5,7 +5,7 @@ import math
 
 import pytest
 
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from swarmproof.report.topics.elections import election_table
 from tests.support.real_runs import RealRun
 

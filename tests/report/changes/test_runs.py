@@ -8,8 +8,8 @@ from statistics import median
 import pytest
 
 from swarmproof.commands.runs import report_runs
-from swarmproof.report.contents import read_contents
 from swarmproof.report.pages.series import served_series
+from swarmproof.report.reading import read_contents
 from swarmproof.report.text.printer import Printer
 from tests.support.real_runs import real_run
 

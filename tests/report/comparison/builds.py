@@ -7,7 +7,8 @@ import numpy as np
 
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyLog, LatencyRecorder
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report.contents import Contents, read_contents
+from swarmproof.report.contents import Contents
+from swarmproof.report.reading import read_contents
 
 S = 10**9
 SHOP = {"GET /": 10, "GET /cart": 20, "POST /orders": 40}

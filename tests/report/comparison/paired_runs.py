@@ -18,7 +18,8 @@ from swarmproof.records.run.run_info import Pairing, RunInfo, update_load_info, 
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.comparison.gate import Outcome, judge_changes, read_change
 from swarmproof.report.comparison.sequential import Look, SequentialGate
-from swarmproof.report.contents import Contents, read_contents
+from swarmproof.report.contents import Contents
+from swarmproof.report.reading import read_contents
 
 S = 10**9
 FIRST_S = 1000

@@ -9,7 +9,7 @@ import pytest
 from swarmproof.report.comparison.changed_ends import changed_ends
 from swarmproof.report.comparison.diverted_runs import changed_ends_text
 from swarmproof.report.comparison.gate import read_change
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from swarmproof.report.topics.ends import end_rows
 from tests.support.real_runs import count_in, real_run
 

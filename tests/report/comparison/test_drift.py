@@ -20,7 +20,7 @@ from swarmproof.report.comparison.drift import has_drifted, student_tail
 from swarmproof.report.comparison.outputs.console import trend_lines
 from swarmproof.report.comparison.outputs.pages import trend_page
 from swarmproof.report.comparison.result.of_trend import TrendResult, result_of_trend
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 
 S = 10**9
 RISING = [49 + 57 * build / 7 for build in range(8)]

@@ -13,9 +13,9 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.comparison.outputs.console import comparison_lines
 from swarmproof.report.comparison.outputs.markdown import comparison_markdown
 from swarmproof.report.comparison.result.of_pair import result_of_pair
-from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
 from swarmproof.report.markdown import run_markdown
+from swarmproof.report.reading import read_contents
 from swarmproof.supervisor.api.execution import open_plan
 from swarmproof.supervisor.api.options import check_options, command_line
 from swarmproof.supervisor.plan.errors import PlanError

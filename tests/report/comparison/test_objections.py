@@ -7,7 +7,7 @@ from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.phases import Ending
 from swarmproof.records.run.run_info import Pairing, RunInfo, update_load_info, update_run_info
 from swarmproof.report.comparison.gate import KEPT, judge_runs, read_change
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from tests.report.comparison.paired_runs import FIRST_S, Pair, S
 
 LIMITS = [read_change("p50{*} > +100%")]

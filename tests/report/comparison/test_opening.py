@@ -12,8 +12,8 @@ from swarmproof.report.comparison.outputs.pages import comparison_page, trend_pa
 from swarmproof.report.comparison.result.of_pair import result_of_pair
 from swarmproof.report.comparison.result.of_trend import result_of_trend
 from swarmproof.report.comparison.result.opening import Tone
-from swarmproof.report.contents import read_contents
 from swarmproof.report.pages.html import times_table
+from swarmproof.report.reading import read_contents
 from tests.report.comparison.builds import SHOP, build
 
 SLOW = SHOP | {"GET /cart": 60}

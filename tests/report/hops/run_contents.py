@@ -3,7 +3,7 @@
 from swarmproof.judge import judge
 from swarmproof.records.hops import HopLog, HopRow, ServiceLayout
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyLog, LatencyRecorder
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from tests.judge.checks.cases.evidence import NOW
 from tests.judge.synthetic import write_run
 from tests.report.hops.sketches import S, calls, hop

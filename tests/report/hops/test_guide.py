@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.records.hops import Hop
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from swarmproof.report.topics.waiting import waiting_of
 from tests.documents.commands import files_of
 from tests.support.real_runs import real_run

@@ -2,8 +2,13 @@
 
 import pytest
 
+from swarmproof.commands.runs import report_runs
 from swarmproof.core.exit_codes import EXIT_HARNESS
+from swarmproof.report.conclusion import conclude
+from swarmproof.report.outcome import check_path
+from swarmproof.report.reading import add_causes
 from swarmproof.report.summary import summary_of
+from swarmproof.report.text.printer import Printer
 from swarmproof.report.topics import waiting
 from tests.report.hops.run_contents import contents_of
 
@@ -45,21 +50,27 @@ def test_messages_that_expect_no_reply_are_no_waiting_calls(tmp_path, run, has_s
     contents = contents_of(tmp_path, {"p95": "< 500ms"}, hops=["load>app"], **run)
     if has_sends:
         contents.latency.evidence.one_way.add("rpc send")
-    assert bool(summary_of(contents).waiting) == is_shown
+    assert bool(summary_of(add_causes(contents)).waiting) == is_shown
 
 
-def test_an_error_in_the_search_is_no_pass(tmp_path, monkeypatch):
+def test_an_error_in_the_search_is_no_pass(tmp_path, monkeypatch, capsys):
     contents = contents_of(tmp_path, {"p95": "< 5s"})
     assert contents.result.exit_code == 0
     monkeypatch.setattr(waiting, "stored_limits", lambda *_: 1 / 0)
-    assert ZeroDivisionError.__name__ in summary_of(contents).waiting
-    assert contents.result.exit_code == EXIT_HARNESS
+    for command in (
+        lambda: check_path(contents.run.path, Printer()),
+        lambda: report_runs([contents.run.path], Printer(), html=None, as_json=False),
+        lambda: conclude(contents.run, Printer()).exit_code,
+    ):
+        assert command() == EXIT_HARNESS
+        output = capsys.readouterr().out
+        assert ("verdict HARNESS ERROR" in output, "ZeroDivisionError" in output) == (True, True)
 
 
 def test_an_error_in_the_search_is_shown_and_changes_no_failure(tmp_path, monkeypatch):
     contents = contents_of(tmp_path, {"p95": "< 500ms"})
     before = summary_of(contents)
     monkeypatch.setattr(waiting, "find_waiting", lambda *_: 1 / 0)
-    after = summary_of(contents)
+    after = summary_of(add_causes(contents))
     assert (after.headline, after.reason, after.rows) == (before.headline, before.reason, before.rows)
     assert ZeroDivisionError.__name__ in after.waiting

@@ -1,18 +1,16 @@
 """Every output has the line `overload` and its next step, and the result stays as it is."""
 
-from dataclasses import replace
-
 import pytest
 
 from swarmproof.commands.runs import report_runs
 from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.judge import judge
-from swarmproof.report import contents as contents_module
+from swarmproof.report import reading
 from swarmproof.report.conclusion import conclude
-from swarmproof.report.contents import read_contents
 from swarmproof.report.outcome import check_path
 from swarmproof.report.overload import wording
 from swarmproof.report.published.lines import answer_lines
+from swarmproof.report.reading import add_causes, read_contents
 from swarmproof.report.summary import summary_of
 from swarmproof.report.text.closing import WIDTH, load_test_lines, summary_lines
 from swarmproof.report.text.printer import Printer
@@ -28,7 +26,7 @@ def contents_of(folder, server, thresholds):
     simulation.write(run)
     contents = read_contents(run, judge(run))
     contents.latency.evidence.load = simulated.evidence.load
-    return replace(contents)  # without the overload that was found when it was read
+    return add_causes(contents)
 
 
 def test_the_next_step_of_a_missed_limit_is_the_capacity(tmp_path):
@@ -64,8 +62,8 @@ def test_a_fixed_delay_keeps_the_search_in_the_log(tmp_path):
 @pytest.mark.parametrize(
     ("module", "name", "thresholds"),
     [
-        (contents_module, "overload_at_peak", {}),
-        (contents_module, "overload_at_peak", {"p95": "< 500ms"}),
+        (reading, "overload_at_peak", {}),
+        (reading, "overload_at_peak", {"p95": "< 500ms"}),
         (wording, "overload_text", {}),
         (wording, "stored_limits", {}),
     ],
@@ -73,7 +71,7 @@ def test_a_fixed_delay_keeps_the_search_in_the_log(tmp_path):
 def test_an_error_is_shown_beside_the_verdict_and_is_no_pass(tmp_path, monkeypatch, capsys, module, name, thresholds):  # noqa: PLR0917
     contents = contents_of(tmp_path, Server(0.1), thresholds)
     run, found = contents.run, contents.overload.found
-    monkeypatch.setattr(contents_module, "overload_at_peak", lambda *_: found)  # the files lack the users
+    monkeypatch.setattr(reading, "overload_at_peak", lambda *_: found)  # the files lack the users
     monkeypatch.setattr(module, name, lambda *_: 1 / 0)
     for command in (
         lambda: check_path(run.path, Printer()),

@@ -24,9 +24,9 @@ from swarmproof.records.histories.operations import INFO, OK
 from swarmproof.records.run_directory import LOST_WRITES_CSV, RUN_JSON, RunDirectory
 from swarmproof.report import outcome
 from swarmproof.report.conclusion import conclude
-from swarmproof.report.contents import read_contents
 from swarmproof.report.markdown import run_markdown
 from swarmproof.report.outcome import check_path
+from swarmproof.report.reading import read_contents
 from swarmproof.report.text.printer import Printer
 from swarmproof.web.report_page import lost_writes_response
 from swarmproof.workloads.ledger.checking import evidence

@@ -13,7 +13,7 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.comparison.outputs.pages import comparison_page, trend_page
 from swarmproof.report.comparison.result.of_pair import result_of_pair
 from swarmproof.report.comparison.result.of_trend import result_of_trend
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from swarmproof.report.templating import TEMPLATES
 from swarmproof.supervisor.search.capacity.chart import latency_chart
 from swarmproof.supervisor.search.summary import SUMMARY_HTML, PublishedTexts, SeriesSummary, TrialRow, write_summary

@@ -10,10 +10,10 @@ from swarmproof.commands.runs import report_runs
 from swarmproof.core.details import DETAILS_VARIABLE, FURTHER_DOWN
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.changes.cells import grid_of
-from swarmproof.report.contents import read_contents
 from swarmproof.report.markdown import run_markdown
 from swarmproof.report.numbers import count, duration, rate
 from swarmproof.report.pages.percentiles import first_percentiles
+from swarmproof.report.reading import read_contents
 from swarmproof.report.summary import summary_of
 from swarmproof.report.text.console import report_lines
 from swarmproof.report.text.printer import Printer

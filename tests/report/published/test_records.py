@@ -19,10 +19,10 @@ from swarmproof.report.comparison.outputs.markdown import comparison_markdown, t
 from swarmproof.report.comparison.result.of_pair import result_of_pair
 from swarmproof.report.comparison.result.of_trend import result_of_trend
 from swarmproof.report.conclusion import judge_and_publish
-from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
 from swarmproof.report.markdown import run_markdown, write_markdown
 from swarmproof.report.published.error_kinds import OTHER_ERROR, error_kind
+from swarmproof.report.reading import read_contents
 from swarmproof.report.text.printer import Printer
 from swarmproof.report.topics.clients import clients_text
 from tests.report import made

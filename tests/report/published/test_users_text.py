@@ -31,10 +31,10 @@ from swarmproof.records.run.invocation import Way
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.report.advice.next_steps import completed
-from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
 from swarmproof.report.pages import html as page
 from swarmproof.report.pages.locust_sections import tables_html
+from swarmproof.report.reading import read_contents
 from swarmproof.report.summary import summary_of
 from swarmproof.report.text.printer import Printer
 from swarmproof.web.live_run import LiveRun

@@ -19,11 +19,11 @@ from swarmproof.records.measurements.latency_recorder import FAILED, OK, UNKNOWN
 from swarmproof.records.run.faults import append_fault
 from swarmproof.records.run.leadership import Leader, append_leader
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
-from swarmproof.report.contents import read_contents
 from swarmproof.report.elections import measuring
 from swarmproof.report.elections.measuring import Election, Figures, Row
 from swarmproof.report.elections.periods import Until
 from swarmproof.report.markdown import run_markdown
+from swarmproof.report.reading import read_contents
 from swarmproof.report.text.console import render_report
 from swarmproof.report.text.printer import Printer
 from swarmproof.report.topics.elections import BRIEF_ELECTIONS, election_lines, election_table

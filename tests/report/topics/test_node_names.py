@@ -7,8 +7,8 @@ import pytest
 from swarmproof.records.run.faults import FaultPeriod, FaultRecord, append_fault, read_faults
 from swarmproof.records.run.run_info import MemberInfo, RunInfo, TargetInfo, write_run_info
 from swarmproof.records.run_directory import FAULTS_JSONL, RUN_JSON, RunDirectory
-from swarmproof.report.contents import read_contents
 from swarmproof.report.pages.series import fault_bands
+from swarmproof.report.reading import read_contents
 from swarmproof.report.topics.recovery import fault_story
 from swarmproof.report.wording import what_happened
 

@@ -15,9 +15,9 @@ from swarmproof.records.measurements.latency import OK, LatencyLog
 from swarmproof.records.measurements.violations import LATE, PAYLOAD
 from swarmproof.records.run.faults import append_fault
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
-from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
 from swarmproof.report.markdown import run_markdown
+from swarmproof.report.reading import read_contents
 from swarmproof.report.summary import summary_of
 from swarmproof.report.text.console import answer_lines
 from swarmproof.report.topics.recovery import recovery_time, slowest_recovery

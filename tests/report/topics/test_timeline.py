@@ -10,8 +10,9 @@ from playwright.sync_api import expect
 from swarmproof.judge import judge
 from swarmproof.records.measurements.latency import LatencyRecorder, LatencyStore
 from swarmproof.records.run.phases import BASELINE, WARM_UP, phases_between
-from swarmproof.report.contents import Contents, read_contents
+from swarmproof.report.contents import Contents
 from swarmproof.report.pages.run_timeline import run_timeline
+from swarmproof.report.reading import read_contents
 from tests.judge.synthetic import MS, S, fault, simulate, write_run
 from tests.report.made import render_html
 from tests.support.browser import chromium

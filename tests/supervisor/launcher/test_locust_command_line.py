@@ -9,7 +9,7 @@ import pytest
 from swarmproof.load.startup.script_output import HOST_MARK, MARK, MAX_BYTES, WARNING_MARK, ScriptOutput, hosts_in
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from tests.supervisor.latest_runs import latest
 from tests.support.console import assert_exit
 from tests.support.programs import swarmproof

@@ -20,7 +20,7 @@ from swarmproof.records.run.resources import (
     append_samples,
 )
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from swarmproof.supervisor.watch.log_index import EDGE_LINES, MAX_LINE_CHARS, LogIndex
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.runtime.node import Usage

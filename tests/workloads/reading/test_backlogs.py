@@ -21,8 +21,8 @@ from swarmproof.records.histories.ledgers import LATE_ENTRIES, Delay, LateRead
 from swarmproof.records.run.faults import FaultPeriod, FaultRecord, append_fault
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.run_info import RunInfo
-from swarmproof.report.contents import read_contents
 from swarmproof.report.ledgers import delay_series
+from swarmproof.report.reading import read_contents
 from swarmproof.supervisor.phases.rules import LoadState, decide
 from swarmproof.workloads.ledger.readers import delays, reading
 from swarmproof.workloads.ledger.readers.read_writes import Write

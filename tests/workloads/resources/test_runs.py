@@ -11,8 +11,8 @@ import pytest
 
 from swarmproof.judge.files import judge_file
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report.contents import read_contents
 from swarmproof.report.markdown import run_markdown
+from swarmproof.report.reading import read_contents
 from swarmproof.report.text.console import render_report
 from swarmproof.workloads.ledger.checking.resource_checks import MAX_LEFT_BEHIND
 from tests.support.processes import Process

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from swarmproof.report.summary import summary_of
 from tests.support.real_runs import RealRun
 from tests.support.truth.expected import check_named

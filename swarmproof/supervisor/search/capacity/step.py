@@ -24,8 +24,9 @@ from swarmproof.records.measurements.latency import RESPONSE
 from swarmproof.records.run.resources import ResourceReader
 from swarmproof.records.run.run_info import Machine
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report.contents import Contents, read_contents
+from swarmproof.report.contents import Contents
 from swarmproof.report.hops.waiting import WaitingPlace
+from swarmproof.report.reading import read_figures
 from swarmproof.supervisor.search.capacity.bracket import GROWTH
 from swarmproof.supervisor.search.capacity.doubts import StepLimits
 from swarmproof.supervisor.search.capacity.goal import Goal
@@ -167,7 +168,7 @@ class CapacityStep:
 
 
 def contents_of(trial: SeriesTrial) -> Contents:
-    return read_contents(RunDirectory(trial.directory), shows_result=False)
+    return read_figures(RunDirectory(trial.directory))
 
 
 @reading_once()

@@ -13,7 +13,8 @@ from swarmproof.faults.scheduling.engine import FIRST_LIVE_ID
 from swarmproof.records.run.run_info import Origin, RunInfo, StoredPlan
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory, RunDirectoryError
 from swarmproof.records.storage.formats import SUMMARY_FORMAT
-from swarmproof.report.contents import BROKEN, Contents, read_contents
+from swarmproof.report.contents import BROKEN, Contents
+from swarmproof.report.reading import read_contents
 from swarmproof.supervisor.api.execution import open_plan
 from swarmproof.supervisor.api.options import as_json
 from swarmproof.supervisor.api.result import CheckResult

@@ -11,7 +11,7 @@ from swarmproof.records.breakdown.table import breakdown_of
 from swarmproof.records.loads.profile import LoadGroup, stored
 from swarmproof.records.measurements.latency import FAILED, OK
 from swarmproof.records.rates import parse_stages
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from swarmproof.targets.runtime.sockets.loopback import accepts
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.judge.limits.selectors.given_requests import ZERO, steady

@@ -7,7 +7,7 @@ import pytest
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_THRESHOLD, EXIT_VALID
 from swarmproof.report.causes.slowest import missed_limits
 from swarmproof.report.comparison.gate import FAILED, KEPT, GateError, judge_changes, read_change
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from swarmproof.targets.runtime.sockets.loopback import accepts
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.web.panels import VERDICT

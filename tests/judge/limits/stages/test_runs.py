@@ -8,7 +8,7 @@ from statistics import median
 
 import pytest
 
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from tests.support.real_runs import real_run
 
 SERVER = Path(__file__).with_name("server.py")

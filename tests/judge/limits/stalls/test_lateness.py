@@ -13,7 +13,7 @@ from swarmproof.records.measurements.latency import LatencyLog
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.comparison.gate import judge_changes, read_change
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from swarmproof.report.topics.generator import keeping_up_text, lateness_text
 from tests.judge.limits.stalls.simulation import Stalling, held
 

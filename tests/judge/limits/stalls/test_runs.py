@@ -11,8 +11,8 @@ import pytest
 
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report.contents import read_contents
 from swarmproof.report.pages.run_timeline import run_timeline
+from swarmproof.report.reading import read_contents
 from tests.support.processes import wait_until
 from tests.support.real_runs import RealRun, count_in
 

@@ -21,7 +21,7 @@ from swarmproof.records.run.load_info import LoadInfo, StallTotals
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.comparison.gate import judge_changes, read_change
 from swarmproof.report.comparison.stalled_runs import figure_without_stalls
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from tests.judge.limits.stalls.simulation import Stalling, held
 from tests.judge.outages.simulator.world import CLEAN, NOTED, checked, result_of
 

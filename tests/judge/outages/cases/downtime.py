@@ -4,7 +4,8 @@ from swarmproof.judge.outages.costs import write_outages
 from swarmproof.records.measurements import latency
 from swarmproof.records.run.faults import append_fault
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
-from swarmproof.report.contents import Contents, read_contents
+from swarmproof.report.contents import Contents
+from swarmproof.report.reading import read_contents
 from tests.judge.outages.cases.curves import Curve, Load
 
 

@@ -8,8 +8,8 @@ from swarmproof.judge.rechecking.amended import recheck
 from swarmproof.records.histories.operations import Operation
 from swarmproof.records.marks import add_later
 from swarmproof.records.measurements.latency.loader import LatencyLoader
-from swarmproof.report.contents import read_contents
 from swarmproof.report.outcome import export
+from swarmproof.report.reading import read_contents
 from tests.judge.synthetic import write_run
 
 START_NS, MS = 1000 * 10**9, 10**6

@@ -6,7 +6,7 @@ import sys
 import pytest
 
 from swarmproof.judge.kinds import FAILED_REQUESTS
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from tests.load.process.counts.summary_figures import figures
 from tests.load.process.measuring.period_runs import held, run
 

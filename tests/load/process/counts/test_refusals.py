@@ -6,7 +6,7 @@ import pytest
 
 from swarmproof.records.measurements.latency import FAILED
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from tests.load.process.counts.summary_figures import figures
 from tests.support.programs import SWARMPROOF
 

@@ -3,7 +3,7 @@
 import sys
 from contextlib import closing
 
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from tests.support.processes import Process
 from tests.support.real_runs import count_in, real_run
 

@@ -6,7 +6,7 @@ from itertools import accumulate
 
 import pytest
 
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from swarmproof.targets.runtime.sockets.loopback import accepts
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.load.scheduling.random_loads import server

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.records.measurements import latency
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from tests.load.script.unfinished.server import FAILED, HUNG, OK, serving
 from tests.support.real_runs import real_run
 

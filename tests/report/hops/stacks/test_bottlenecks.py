@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.records.hops import Hop
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from swarmproof.report.topics.waiting import waiting_of
 from tests.report.hops.stacks.cases import CASES
 from tests.report.hops.stacks.deployment import BUSY_S, CALM_S, LIMIT_S

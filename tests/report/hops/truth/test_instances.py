@@ -8,7 +8,7 @@ from statistics import fmean
 
 import pytest
 
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from swarmproof.report.topics.hops import hop_map
 from swarmproof.report.topics.waiting import load_period, waiting_of
 from tests.report.hops.truth.cases import HERE

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from swarmproof.records.store_activity import WAL
-from swarmproof.report.contents import read_contents
 from swarmproof.report.hops.advice import advice_for
 from swarmproof.report.hops.state import CpuLimitKind
+from swarmproof.report.reading import read_contents
 from swarmproof.report.topics.waiting import waiting_of
 from tests.support.components import require, require_postgres
 from tests.support.real_runs import real_run

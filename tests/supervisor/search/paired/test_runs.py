@@ -14,7 +14,7 @@ from swarmproof.records.run.load_kinds import EARLY_END
 from swarmproof.records.run.phases import COMPARED
 from swarmproof.records.run.run_info import RunInfo, read_run_info
 from swarmproof.records.run_directory import VERDICT_JSON, RunDirectory
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from swarmproof.supervisor.plan.toml import dump_toml
 from swarmproof.targets.runtime.sockets.loopback import accepts
 from swarmproof.targets.runtime.sockets.ports import free_ports

@@ -8,8 +8,8 @@ from urllib.error import HTTPError
 import pytest
 from playwright.sync_api import expect
 
-from swarmproof.report.contents import read_contents
 from swarmproof.report.pages.series import rate_series
+from swarmproof.report.reading import read_contents
 from swarmproof.supervisor.api.from_records import result
 from swarmproof.supervisor.plan.toml import dump_toml
 from tests.support.browser import chromium

@@ -8,7 +8,7 @@ import pytest
 from swarmproof import QueueStats
 from swarmproof.judge.kinds import EMPTY_QUEUE, UNUSED_QUEUE
 from swarmproof.records.run_directory import REPORT_HTML
-from swarmproof.report.contents import read_contents
+from swarmproof.report.reading import read_contents
 from tests.load.feeds.queues.truth.shop import CLEAN_UP, SERVER, logged, start_server, write_script
 from tests.supervisor.prometheus.servers import Instance, monitored
 from tests.support.real_runs import RealRun, Result
