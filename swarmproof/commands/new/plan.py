@@ -8,6 +8,7 @@ from typing import Final, NamedTuple
 from swarmproof.commands.new.class_schemes import schemes_in
 from swarmproof.commands.new.fault_time import fault_time
 from swarmproof.commands.new.protocol import NewFilesError
+from swarmproof.commands.new.readiness import ready_key
 from swarmproof.commands.new.run_time import timing_lines
 from swarmproof.core.network.local_hosts import is_loopback
 from swarmproof.protocols.host_forms import HostForm, Node, with_scheme
@@ -158,9 +159,7 @@ def _ready(server: _Server, locustfile: Path, fixed_port: int | None) -> str:
     """The server may not speak HTTP if it is behind a proxy, or if the script has a client of its own."""
     form = HostForm.parse((server.host or "").replace(_FREE_PORT, str(DEFAULT_PORT)))
     is_direct = form and form.scheme == "http" and _port_of(form, None) == (server.port or DEFAULT_PORT)
-    if is_direct and "http" in schemes_in(locustfile):
-        return f"http:{fixed_port or '{port}'}"
-    return f"tcp:{fixed_port}" if fixed_port else "tcp"
+    return ready_key(fixed_port, speaks_http=bool(is_direct) and "http" in schemes_in(locustfile))
 
 
 def _find_server(locustfile: Path, command: str | None, given: str | None) -> _Server:

@@ -19,6 +19,7 @@ from swarmproof.commands.new.api.documents.parsing import parse, text_of_downloa
 from swarmproof.commands.new.api.script import target_text
 from swarmproof.commands.new.api.session import Login, download, origin_of
 from swarmproof.commands.new.protocol import NewFilesError
+from swarmproof.commands.new.readiness import ready_key
 from swarmproof.core.text_files import NotTextError
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.sockets.loopback import LOOPBACK, LOOPBACK_NAMES
@@ -101,8 +102,7 @@ class Application:
             target["port"] = int(found[3])
         if folder.resolve() != Path.cwd():
             target["cwd"] = os.path.relpath(Path.cwd(), folder.resolve())
-        # A server such as gunicorn listens long before it answers, which would count as a late recovery.
-        ready = f"http:{target.get('port', '{port}')}" if scheme == "http" else "tcp"
+        ready = ready_key(target.get("port"), speaks_http=scheme == "http")
         return target | {"host": _OWN_HOST.replace("http", scheme), "ready": ready, "ready_within": _READY_WITHIN}
 
     @property
