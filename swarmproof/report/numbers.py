@@ -10,6 +10,8 @@ from swarmproof.records.measurements.latency import Summary
 #: Before a figure in a table: it is an estimate, or a lower bound.
 ABOUT: Final = "≈"
 AT_LEAST: Final = "≥"
+#: The percentiles for which a table of response times has columns.
+TABLE_PERCENTS: Final = (50, 90, 95, 99, 99.9, 99.99)
 
 
 def duration(time_us: float, gap: str = " ") -> str:

@@ -1,6 +1,5 @@
 """The table of changes as text, for the page and for Markdown."""
 
-import re
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from typing import Final, NamedTuple
@@ -10,10 +9,10 @@ from swarmproof.judge.limit_language.statistics import least_samples
 from swarmproof.report.changes.detection import NOTICEABLE_US, Change, Measure
 from swarmproof.report.changes.subjects import Kind
 from swarmproof.report.changes.table import ChangeTable, Figures, Row
-from swarmproof.report.numbers import ABOUT, AT_LEAST, count, duration, rate
+from swarmproof.report.numbers import ABOUT, AT_LEAST, TABLE_PERCENTS, count, duration, rate
 
 TAGS: Final = {Kind.TASK: "task", Kind.PUSH: "push", Kind.INTERVALS: "push interval"}
-_PERCENTILE: Final = re.compile(r"p[\d.]+")
+_SAMPLE_MARKS: Final = {f"p{percent}": ABOUT for percent in TABLE_PERCENTS} | {"max": AT_LEAST}
 _OF_SAMPLES: Final = f"{ABOUT} and {AT_LEAST} mark task times that come from a sample."
 _OF_SECONDS: Final = "Phases consist of whole seconds, so the figures during a fault are estimates."
 
@@ -66,8 +65,7 @@ def share_text(share: float) -> str:
 
 def with_mark(row: Row, column: str, text: str) -> str:
     """Put the mark of its column before the text of a cell, if the row's times come from a sample."""
-    mark = AT_LEAST if column == "max" else ABOUT if _PERCENTILE.fullmatch(column) else ""
-    return mark + text if row.is_sampled and text != "–" else text
+    return _SAMPLE_MARKS.get(column, "") + text if row.is_sampled and text != "–" else text
 
 
 def note_on_samples(rows: Iterable[Row]) -> str:

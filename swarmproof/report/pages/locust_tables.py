@@ -15,15 +15,14 @@ from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import OUTAGES_CSV, RunDirectory
 from swarmproof.report.changes.detection import FACTOR, NOTICEABLE_US
-from swarmproof.report.numbers import count, rate, some, times_of
+from swarmproof.report.numbers import TABLE_PERCENTS, count, rate, some, times_of
 from swarmproof.report.topics.table import names_with_total
 from swarmproof.report.wording import recovery_of_fault
 
 #: The cell of a figure that is not known.
 DASH: Final = "–"
-_PERCENTS: Final = (50, 90, 95, 99, 99.9, 99.99)
 _COUNT_COLUMNS: Final = ("# Requests", "# Failed", "# Unknown", "Rate/s")
-_TIME_COLUMNS: Final = (*(f"p{percent}" for percent in _PERCENTS), "Max")
+_TIME_COLUMNS: Final = (*(f"p{percent}" for percent in TABLE_PERCENTS), "Max")
 #: The sentence about delayed requests names so many operations.
 _MAX_NAMED: Final = 3
 #: The times of faults have two decimals.
@@ -122,7 +121,7 @@ def _times_table(table: Table, summaries: Sequence[tuple[Summary, int]]) -> Tabl
 def _times_row(summary: Summary, timed: int) -> list[Cell]:
     percentiles = (summary.p50_us, summary.p90_us, summary.p95_us, summary.p99_us, summary.p999_us, summary.p9999_us)
     times_us = (*percentiles, summary.max_us)
-    are_known = (*(supports(timed, percent) for percent in _PERCENTS), timed > 0)
+    are_known = (*(supports(timed, percent) for percent in TABLE_PERCENTS), timed > 0)
     times = zip(times_of(summary, times_us), times_us, are_known, strict=True)
     return [
         Cell(summary.operation),

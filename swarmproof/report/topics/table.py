@@ -15,14 +15,13 @@ from swarmproof.records.measurements.request_names import is_folded
 from swarmproof.records.measurements.roles import Role
 from swarmproof.report.changes.detection import FACTOR, NOTICEABLE_US
 from swarmproof.report.names import short_name
-from swarmproof.report.numbers import count, rate, some, times_of
+from swarmproof.report.numbers import TABLE_PERCENTS, count, rate, some, times_of
 from swarmproof.report.topics.generator import lateness_text
 from swarmproof.report.topics.worst_rows import GLANCE_ROWS, badness, in_reading_order, worst_names
 
 COLUMNS: Final = (
     "operation", "count", "failed", "unknown", "rate/s", "p50", "p90", "p95", "p99", "p99.9", "p99.99", "max"
 )  # fmt: skip
-_PERCENTS: Final = (50, 90, 95, 99, 99.9, 99.99)
 _CELL: Final = 9
 #: The table and the summary then fit on one tall screen.
 MAX_ROWS: Final = 30
@@ -65,7 +64,7 @@ def supported_table(figures: Sequence[Figures], without: Collection[str] = ()) -
     """
 
     def unsupported(timed: int) -> set[str]:
-        return {f"p{percent}" for percent in _PERCENTS if not supports(timed, percent)}
+        return {f"p{percent}" for percent in TABLE_PERCENTS if not supports(timed, percent)}
 
     omitted = unsupported(max((timed for _, timed in figures), default=0)).union(without)
     columns, rows = [column for column in COLUMNS if column not in omitted], []
@@ -79,7 +78,7 @@ def sent_late(store: LatencyStore) -> list[str | None]:
     """Return the names whose service times differ noticeably from their response times."""
 
     def differs(name: str | None) -> bool:
-        response, service = (store.histogram(name, kind).percentiles_us(_PERCENTS) for kind in (RESPONSE, SERVICE))
+        response, service = (store.histogram(name, kind).percentiles_us(TABLE_PERCENTS) for kind in (RESPONSE, SERVICE))
         return any(
             due_us > min(FACTOR * sent_us, sent_us + NOTICEABLE_US)
             for due_us, sent_us in zip(response, service, strict=True)
