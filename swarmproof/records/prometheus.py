@@ -7,7 +7,6 @@ because JSON has no NaN or infinity.
 import json
 import math
 from collections.abc import Callable, Mapping
-from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cache, partial
 from typing import Any, Final, NamedTuple
@@ -19,8 +18,6 @@ from swarmproof.records.storage.salvage import SalvagedRun, salvaging
 PROMETHEUS_JSON: Final = PROMETHEUS_FORMAT.files
 #: Fewer values show no level: one or two may be those of the load's start and end.
 MIN_SCRAPES: Final = 3
-#: The key of a series' converted points, which no file can have.
-_NUMBERS: Final = object()
 
 
 def is_hint(warning: str) -> bool:
@@ -104,36 +101,31 @@ def read_answers(run: RunDirectory) -> Answers:
     if isinstance(run, SalvagedRun) and PROMETHEUS_JSON in run.damage:
         return Answers()
     with salvaging(run, path, RunDirectoryError):
-        if (record := run.read_json(PROMETHEUS_JSON, partial(_with_numbers, cache(float)))) is not None:
-            PROMETHEUS_FORMAT.check(record, path)
-            try:
+        try:
+            if (record := run.read_json(PROMETHEUS_JSON, partial(_as_series, cache(float)))) is not None:
+                PROMETHEUS_FORMAT.check(record, path)
                 by_name = {name: _answer(one) for name, one in record["queries"].items()}
                 return Answers(by_name, float(record["clock_offset_s"]))
-            except (KeyError, TypeError, ValueError, AttributeError, OverflowError) as error:
-                raise RunDirectoryError(f"{path} is damaged: it does not hold the answers to queries") from error
+        except (KeyError, TypeError, ValueError, AttributeError, OverflowError) as error:
+            raise RunDirectoryError(f"{path} is damaged: it does not hold the answers to queries") from error
     return Answers()
 
 
-def _with_numbers(time_of: Callable[[Any], float], parsed: dict[Any, Any]) -> dict[Any, Any]:
-    """Convert the points of each series as soon as it is parsed, which halves the memory. Series share their times."""
-    if isinstance(points := parsed.get("points"), list):
-        with suppress(TypeError, ValueError, OverflowError):  # `_answer` then misses them
-            parsed[_NUMBERS] = tuple([(time_of(at_s), float(value)) for at_s, value in points])
-            del parsed["points"]
-    return parsed
+def _as_series(time_of: Callable[[Any], float], parsed: dict[str, Any]) -> Series | dict[str, Any]:
+    """Convert each series as soon as it is parsed, which halves the memory. Series share their times."""
+    if not isinstance(parsed.get("points"), list):
+        return parsed
+    return Series(
+        {key: str(value) for key, value in parsed["labels"].items()},
+        tuple([(time_of(at_s), float(value)) for at_s, value in parsed["points"]]),
+        float(parsed["interval_s"]),
+        tuple(Gap(str(target), float(begin), float(end), int(missed)) for target, begin, end, missed in parsed["gaps"]),
+    )
 
 
 def _answer(stored: Mapping[str, Any]) -> QueryAnswer:
-    series = (
-        Series(
-            {key: str(value) for key, value in one["labels"].items()},
-            one[_NUMBERS],
-            float(one["interval_s"]),
-            tuple(
-                Gap(str(target), float(begin), float(end), int(missed)) for target, begin, end, missed in one["gaps"]
-            ),
-        )
-        for one in stored["series"]
-    )
+    series = tuple(stored["series"])
+    if not all(isinstance(one, Series) for one in series):
+        raise TypeError("a series has no points")
     problem, next_step, warnings = str(stored["problem"]), str(stored["next_step"]), map(str, stored["warnings"])
-    return QueryAnswer(str(stored["query"]), tuple(series), problem, next_step, tuple(warnings), int(stored["omitted"]))
+    return QueryAnswer(str(stored["query"]), series, problem, next_step, tuple(warnings), int(stored["omitted"]))
