@@ -100,14 +100,22 @@ class _TwoFigures(OfTwoFigures):
         is_kept = self.outcome is Standing.MET
         if base_s is None or run_s is None or not change.above or change.exceeded(base_s, run_s) == is_kept:
             return ""
-        # A late base can hide an excess, and a late run can cause one. Most names need only that side's estimate.
-        sides = [(base.latency, base_s, -1), (run.latency, run_s, 1)]
-        later_s = 0.0
-        for store, measured_s, sign in sides if is_kept else reversed(sides):
-            later_s += sign * lateness_in(store, change.statistic, change.operation, measured_s)
-            if change.exceeded(base_s + min(later_s, 0), run_s - max(later_s, 0) * (1 + LATENESS_ERROR)) != is_kept:
-                return ""
-        later = f"{abs(later_s) * 1000:.2f} ms later in the {'base' if is_kept else 'run'}"
+
+        def late_s(side: Contents, measured_s: float) -> float:
+            return lateness_in(side.latency, change.statistic, change.operation, measured_s)
+
+        def is_overturned(by_s: float) -> bool:
+            """A late base can hide an excess, and a late run can cause one."""
+            if is_kept:
+                return change.exceeded(base_s - by_s, run_s)
+            return not change.exceeded(base_s, run_s - by_s * (1 + LATENESS_ERROR))
+
+        suspect, other = ((base, base_s), (run, run_s)) if is_kept else ((run, run_s), (base, base_s))
+        if not is_overturned(later_s := late_s(*suspect)):  # which saves most names the other side's estimate
+            return ""
+        if not is_overturned(later_s := max(later_s - late_s(*other), 0)):
+            return ""
+        later = f"{later_s * 1000:.2f} ms later in the {'base' if is_kept else 'run'}"
         return f"the generator was {later}, which could have changed the outcome"
 
     def why_machine_matters(self) -> str:

@@ -1,9 +1,11 @@
 """A generator that is a little late all the time, on a simulated clock. The truth is what the server was made to do."""
 
 from contextlib import closing
+from itertools import permutations
 
 import pytest
 
+from swarmproof.judge.checks.performance.doubts import Outcome
 from swarmproof.load.control.abort_thresholds import AbortWatch
 from swarmproof.load.tracking.own_lateness import OwnLateness
 from swarmproof.load.tracking.recorder import recorder
@@ -12,7 +14,9 @@ from swarmproof.records.measurements.generator_stalls import Lateness
 from swarmproof.records.measurements.latency import LatencyLog
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.report.comparison.doubts import ComparedLimit
 from swarmproof.report.comparison.gate import judge_changes, read_change
+from swarmproof.report.comparison.stalled_runs import LATENESS_ERROR, lateness_in
 from swarmproof.report.reading import read_contents
 from swarmproof.report.topics.generator import keeping_up_text, lateness_text
 from tests.judge.limits.stalls.simulation import Stalling, held
@@ -105,6 +109,23 @@ def test_lateness_is_named_only_if_it_is_a_large_part_of_the_times(world, is_sai
 def test_lateness_decides_no_comparison(tmp_path, base, run, expected):
     runs = Late(**base).stored(tmp_path / "base"), Late(**run).stored(tmp_path / "run")
     assert [found.outcome for found in judge_changes([read_change("p50 > +20%")], *runs)] == [expected]
+
+
+def test_the_lateness_of_one_side_decides_as_that_of_both_does(tmp_path):
+    worlds = [Late(late_s=late_s, took_s=took_s) for late_s in (0.0001, 0.002, 0.008) for took_s in (0.0005, 0.003)]
+    runs = [world.stored(tmp_path / str(number)) for number, world in enumerate(worlds)]
+    change, outcomes = read_change("p50 > +20%"), set()
+    for base, run in permutations(runs, 2):
+        (found,) = judge_changes([change], base, run)
+        later_s = lateness_in(run.latency, change.statistic, None, found.run)
+        later_s -= lateness_in(base.latency, change.statistic, None, found.base)
+        punctual = found.base + min(later_s, 0), found.run - max(later_s, 0) * (1 + LATENESS_ERROR)
+        is_overturned = change.exceeded(*punctual) != change.exceeded(found.base, found.run)
+        standing = Outcome.MISSED if change.exceeded(found.base, found.run) else Outcome.MET
+        reading = ComparedLimit(standing, found.run, (change, base, run), None, found.base, False)
+        assert bool(reading.why_lateness_matters()) == is_overturned
+        outcomes.add((standing, is_overturned))
+    assert len(outcomes) == 4
 
 
 @pytest.mark.parametrize(
