@@ -47,8 +47,6 @@ HEADINGS: Final = {
     Question.TEST: "Did the test run as planned?",
 }
 EFFECTS: Final = {INVALID: "INVALID", UNKNOWN: "UNKNOWN", NOTED: "Noted"}
-#: The end of a remedy that offers a tolerance. The column of the effect has that already.
-TOLERATING: Final = re.compile(r"(; (if|to) [^;]*,|[,;] or) add --tolerate [\w-]+( if .*)?$")
 #: A code span, or else an option, argument, call or key, which the console prints without backticks.
 CODE: Final = re.compile(r"`[^`]*`|(--tolerate [\w-]+|--[\w-]+|\w+=\w*|[\w.]+\(\)|\w+_\w+|\w+(?:\.\w+)+)")
 
@@ -117,6 +115,5 @@ def _acceptance(kind: Kind) -> str:
 def _remedies(kind: Kind) -> Iterator[str]:
     steps = [step for step in dict.fromkeys([kind.remedy, kind.remedy_if_unknown]) if step]
     for opening, step in zip(("", "if UNKNOWN, "), steps, strict=False):
-        text = opening + (TOLERATING.sub("", step) if kind.tolerances else step)
-        text = CODE.sub(lambda found: f"`{found[1]}`" if found[1] else found[0], text)
+        text = CODE.sub(lambda found: f"`{found[1]}`" if found[1] else found[0], opening + step)
         yield f"{text[0].upper()}{text[1:]}."

@@ -11,11 +11,13 @@ from swarmproof.judge.checks.performance.doubts.readings import Outcome, Reading
 class Caller(Enum):
     """Who evaluates a limit."""
 
-    FINAL = "the result"
-    ABORT = "`abort`"
-    LIVE = "the live page"
-    CAPACITY = "`capacity`"
-    COMPARE = "`compare`"
+    #: The result of a run.
+    FINAL = auto()
+    ABORT = auto()
+    #: The live page.
+    LIVE = auto()
+    CAPACITY = auto()
+    COMPARE = auto()
 
 
 class Cause(Flag):
