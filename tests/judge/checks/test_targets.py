@@ -87,3 +87,4 @@ def test_an_entrance_of_one_workload_serves_its_namespace(used, acknowledging, v
     found = targets.assess(case_of(used, acknowledging, described))
     assert (found.verdict, found.evidence["reached"], len(found.not_checked)) == (verdict, reached, omissions)
     assert found.evidence["other_destinations"] == [OUTSIDE] * (OUTSIDE in used)
+    assert any(OUTSIDE in line for line in found.not_checked) == (OUTSIDE in used and verdict == "valid")
