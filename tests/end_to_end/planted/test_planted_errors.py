@@ -4,12 +4,27 @@ import random
 
 import pytest
 
+from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.load.tracking.greenlet_state import greenlet_state
 from swarmproof.load.tracking.scheduled_tasks import GreenletSchedule
 from swarmproof.load.tracking.task_runs import TaskRuns
-from tests.end_to_end.planted.sweep import WRONG, Outcome, cases, run_with
+from tests.end_to_end.planted.sweep import WRONG, Outcome, cases, run_with, serving
+from tests.support.real_runs import real_run
 
 SEED = 1
+BROKEN_EXAMPLES = """
+from locust import task
+from swarmproof import FastHttpUser
+from swarmproof.fleet import extension
+from swarmproof.records.examples.slowest import SlowestSelection
+
+SlowestSelection.{method} = lambda *_, **__: 1 / 0
+
+class Reader(FastHttpUser):
+    @task
+    def read(self):
+        self.client.get("/")
+"""
 
 
 @pytest.mark.further
@@ -43,3 +58,14 @@ def test_an_error_of_ours_is_reported_as_internal(tmp_path, functions):
     names = [name for name, _ in cases(tmp_path, SEED, ["locust"]) if name.split(":")[1] in functions]
     outcomes = [run_with(name, "locust", tmp_path / str(number))[0] for number, name in enumerate(names)]
     assert outcomes == [Outcome.INTERNAL_ERROR] * len(functions)
+
+
+@pytest.mark.further
+@pytest.mark.extended(keep=["write-run"])
+@pytest.mark.parametrize("command", ["run", "locust"])
+@pytest.mark.parametrize("method", ["add", "write"])
+def test_an_error_in_storing_examples_is_no_pass(tmp_path, method, command):
+    (tmp_path / "reader.py").write_text(BROKEN_EXAMPLES.format(method=method))
+    with serving(tmp_path) as address:
+        result = real_run(tmp_path, "reader.py", "-H", f"http://{address}", "-t", "2s", users=2, command=command)
+    assert (result.returncode, "ZeroDivisionError" in result.console) == (EXIT_HARNESS, True)
