@@ -486,6 +486,13 @@ KINDS: Final[dict[str, Kind]] = {
         tolerances=("redirects",),
         names_subjects=True,
     ),
+    kinds.SENT_TO_LOGIN: Kind(
+        TEST,
+        "A page was never or no longer reached, because its requests were redirected to a login",
+        effect=UNKNOWN,
+        tolerances=("redirects",),
+        names_subjects=True,
+    ),
     kinds.OUTAGE: Kind(
         RECOVERY,
         "A request name failed, hung or stalled, and then worked again",

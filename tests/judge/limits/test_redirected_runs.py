@@ -8,6 +8,7 @@ from collections import Counter
 import pytest
 
 from swarmproof.judge.checks.performance.redirect_signs import redirects_without_sign
+from swarmproof.judge.kinds import SENT_TO_LOGIN
 from swarmproof.report.reading import read_contents
 from tests.support.real_runs import count_in, real_run
 
@@ -21,6 +22,7 @@ REDIRECTS = {
     "/admin/users": (302, "/admin"),
     "/admin/add": (302, "/admin/enter"), "/admin/enter": (302, "/admin"), "/edit": (302, "/admin/enter"),
     "/send": (302, "/renew?back=/send"), "/renew?back=/send": (302, "/send?again"), "/buy": (303, "/docs"),
+    "/inbox": (302, "/gate"), "/outbox": (302, "/gate"), "/short": (302, "/files/report.pdf"),
     "/logout": (302, "/gate"), "/download": (302, "/files/report.pdf"), "/go": (302, "/gate?back=/go"),
 }
 numbers = itertools.count()
@@ -118,6 +120,18 @@ class Member({client}):
             self.client.get("/download")
             self.interrupt()
 """
+WITHOUT_LIMITS = """
+import locust, swarmproof
+
+class Member(locust.HttpUser):
+    def on_start(self):
+        self.client.post("/gate")
+
+    @locust.task
+    def browse(self):
+        for path in {paths}:
+            self.client.get(path)
+"""
 USUAL = [f"max{{{name}}} < 2s" for name in ("GET /", "GET /old", "GET /docs", "POST /order", "POST /rate")]
 USUAL += ["max{POST /buy} < 2s", "max{POST /admin/enter} < 2s", "max{class:Guest} < 2s", "max{task:Guest.look} < 2s"]
 DOUBTFUL = [
@@ -192,6 +206,30 @@ def test_usual_redirects_leave_limits_decided(run):
     result = run("locust.HttpUser", [*USUAL, "fail_ratio <= 0", "max < 2s"], is_refused=False)
     assert (result.returncode, set(outcomes(result).values())) == (0, {True})
     assert "never reached" not in result.console
+
+
+@pytest.mark.further
+@pytest.mark.extended(keep=["one page", "a logout"])
+@pytest.mark.parametrize(
+    ("paths", "arguments", "refused"),
+    [
+        pytest.param(["/inbox"], [], ["/inbox"], id="one page"),
+        pytest.param(["/home", "/inbox", "/outbox"], [], ["/inbox", "/outbox"], id="two pages"),
+        pytest.param(["/home", "/go"], [], ["/go"], id="a path to return to"),
+        pytest.param(["/home", "/go"], ["--tolerate=redirects{GET /go}"], [], id="declared"),
+        pytest.param(["/home", "/logout"], [], [], id="a logout"),
+        pytest.param(["/download", "/short"], [], [], id="two links to a file"),
+        pytest.param(["/", "/old", "/docs"], [], [], id="moved pages"),
+    ],
+)
+def test_users_that_only_saw_the_login_do_not_pass(tmp_path, url, paths, arguments, refused):
+    (tmp_path / "member.py").write_text(WITHOUT_LIMITS.format(paths=paths))
+    served = count_in(tmp_path / "access.log", f'"GET {paths[-1]} ')
+    arguments = "-H", url, "--tolerate=lag", *arguments
+    result = real_run(tmp_path, "member.py", *arguments, users=2, until=lambda: served() > 30)
+    problems = read_contents(result.directory).result.decision.problems
+    assert (result.returncode, {one.kind for one in problems}) == ((2, {SENT_TO_LOGIN}) if refused else (0, set()))
+    assert all(f"GET {path}" in result.fields.reason for path in refused)
 
 
 @pytest.mark.extended

@@ -75,7 +75,7 @@ def assess(case: Case) -> Assessment | None:
         *_of_visits(case, classes),
         *_of_missing_rows(case, classes),
         *observations_of_queues(case),
-        *unreached_pages(latency, case.fault_periods),
+        *unreached_pages(latency, case.info, case.fault_periods),
         *observations_of_connections(latency),
         *(() if case.info.load.used_up_feeds else _of_unused_users(classes)),
         *nodes.observations(),

@@ -7,12 +7,14 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from swarmproof.core.message import SERVER_LOG, TRY
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.checks.load.routes import REPEATED
-from swarmproof.judge.kinds import LOST_PAGE, UNREACHED_PAGE
+from swarmproof.judge.checks.performance.redirect_signs import sent_to_login
+from swarmproof.judge.kinds import LOST_PAGE, SENT_TO_LOGIN, UNREACHED_PAGE
 from swarmproof.judge.outages.baseline import BY_CHANCE
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.measurements.latency import OK, LatencyStore
 from swarmproof.records.run.faults import FaultPeriod
 from swarmproof.records.run.observations import Observation, tolerate_options
+from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.service.diverted_samples import RedirectKind
 from swarmproof.records.service.interruptions import Interruption, InterruptionEnd, InterruptionKind
 from swarmproof.records.service.routes import NEW_PAGES, route_of
@@ -53,35 +55,39 @@ class _Redirects:
         return count >= REPEATED and share**in_a_row * self.sessions[route] < BY_CHANCE
 
 
-def unreached_pages(latency: LatencyStore, faults: Sequence[FaultPeriod] = ()) -> Iterator[Observation]:
+def unreached_pages(latency: LatencyStore, info: RunInfo, faults: Sequence[FaultPeriod] = ()) -> Iterator[Observation]:
     """Describe the routes that were never reached, and then those that some users no longer reached."""
     if not latency.evidence.redirects.seconds:
         return
-    redirects = _Redirects(latency)
+    redirects, logins, kinds = _Redirects(latency), sent_to_login(latency, info), dict[str, str]()
     found = dict(_after_failed_logins(latency, faults, redirects.at_start, redirects.successes))
     for route, counts in sorted(redirects.destinations.items()):
         ((destination, count),) = counts.most_common(1)
         if count >= redirects.successes[route] and redirects.is_suspect(route, destination):
             found[route] = f"all {grouped(count)} requests for {route} were redirected to {destination}"
+            kinds[route] = SENT_TO_LOGIN if (route, destination) in logins else UNREACHED_PAGE
     step = f"run {TRY} to see the redirect; if it is intended, add {tolerate_options('redirects', found)}"
     for route, text in found.items():
-        yield Observation(UNREACHED_PAGE, route, text, next_step=step)
+        yield Observation(kinds.get(route, UNREACHED_PAGE), route, text, next_step=step)
     lost = {
         route: rows
         for (route, destination), rows in sorted(_lasting_redirects(latency, faults).items())
         if route not in found
         if redirects.is_beyond_chance(route, destination, rows) and redirects.is_suspect(route, destination)
     }
-    yield from _of_lost_pages(lost)
+    yield from _of_lost_pages(lost, logins)
 
 
-def _of_lost_pages(lost: Mapping[str, Sequence[Interruption]]) -> Iterator[Observation]:
+def _of_lost_pages(
+    lost: Mapping[str, Sequence[Interruption]], logins: Collection[tuple[str, str]]
+) -> Iterator[Observation]:
     step = f"look up the first redirect in {SERVER_LOG}; if it is intended, add {tolerate_options('redirects', lost)}"
     for route, rows in lost.items():
         users, total = plural(sum(row.users for row in rows), "user"), grouped(sum(row.failures for row in rows))
         text = f"{users} no longer reached {route}: the last {total} requests were redirected to {rows[0].destination}"
         from_s, to_s = min(row.first_s for row in rows), max(row.last_s for row in rows)
-        yield Observation(LOST_PAGE, route, text, int(from_s * NS_PER_S), int(to_s * NS_PER_S), next_step=step)
+        kind = SENT_TO_LOGIN if (route, rows[0].destination) in logins else LOST_PAGE
+        yield Observation(kind, route, text, int(from_s * NS_PER_S), int(to_s * NS_PER_S), next_step=step)
 
 
 def _after_failed_logins(

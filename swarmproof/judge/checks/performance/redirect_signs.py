@@ -58,6 +58,31 @@ def turned_away(store: LatencyStore, unusual: Collection[Diversion]) -> set[Dive
     return set(filter(has_sign, unusual))
 
 
+def sent_to_login(store: LatencyStore, info: RunInfo) -> set[tuple[str, str]]:
+    """Return the routes and pages of the unusual redirects that evidently led to a login.
+
+    Such a page gets the path to return to, or is a form of `on_start`. A logout leads to that form too, so the user
+    must also have been turned away, or have reached no other page.
+    """
+    recorded, classes = dict(recorded_diversions(store.evidence)), store.evidence.load.classes
+    unusual = [diversion for diversion in recorded if is_unusual(store.evidence, info, diversion)]
+    forms, with_sign, ends = _start_routes(classes.values()), turned_away(store, unusual), Counter[tuple[str, str]]()
+    for diversion in unusual:
+        ends[diversion.user_class, diversion.page] += total_of(recorded[diversion])
+
+    def is_login(one: Diversion) -> bool:
+        account = classes.get(one.user_class)
+        is_all = account is not None and ends[one.user_class, one.page] >= _successes_after_start(account)
+        return one.kind is RedirectKind.DEFERRED or (f"POST {one.page}" in forms and (one in with_sign or is_all))
+
+    return {(route_of(one.operation), one.page) for one in unusual if is_login(one)}
+
+
+def _successes_after_start(account: ClassAccount) -> int:
+    counts = ((name, outcomes[OK]) for name, outcomes in account.requests.items())
+    return sum(max(count - _sessions([account]) * (name in account.start_requests), 0) for name, count in counts)
+
+
 def _replacing(evidence: Evidence, unusual: Collection[Diversion]) -> set[Diversion]:
     """Return the redirects to a page that took the place of the only one to which their route had led until then."""
     recorded = dict(recorded_diversions(evidence))

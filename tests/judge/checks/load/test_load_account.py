@@ -332,3 +332,17 @@ def test_a_page_that_is_no_longer_reached_is_noted(is_redirected, faults, is_not
             yield from user.think(2)
 
     assert (finding_kinds.LOST_PAGE in kinds(Crowd(script, faults=faults).case())) == is_noted
+
+
+@pytest.mark.parametrize(
+    ("page", "kind"), [("/login", finding_kinds.SENT_TO_LOGIN), ("/busy", finding_kinds.LOST_PAGE)]
+)
+def test_sessions_that_ended_for_good_are_no_pass(page, kind):
+    def script(user):
+        user.crowd.account.started += 1
+        user.crowd.account.start_requests.add("POST /login")
+        while True:
+            yield from user.request("GET /news", leads_to=page * (user.now_s > 15))
+            yield from user.think(2)
+
+    assert kinds(Crowd(script, faults=()).case()) == [kind]

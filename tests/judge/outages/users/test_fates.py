@@ -382,7 +382,8 @@ def test_redirects_to_a_login_that_refused_the_users_are_noted(tries_again):
         if tries_again:
             yield from user.request("POST /login")
 
-    found = unreached_pages(Crowd(script, faults=()).case().latency)
+    case = Crowd(script, faults=()).case()
+    found = unreached_pages(case.latency, case.info)
     assert [note.subject for note in found] == ([] if tries_again else [ORDER])
 
 
