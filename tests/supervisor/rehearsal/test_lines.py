@@ -3,6 +3,7 @@
 import json
 
 import pytest
+from requests import Request as HttpRequest
 from requests import Response
 
 from swarmproof.client.recording.failures import RequestFailure
@@ -81,3 +82,13 @@ def test_the_servers_product_is_no_token():
     response.status_code, response._content = 503, b"nginx/1.22.1 key/7f3a9c21"
     response.headers["Server"] = "nginx/1.22.1"
     assert list(RawExchange("GET", "/", response).possible_tokens().values) == ["key/7f3a9c21"]
+
+
+def test_a_redirected_form_shows_the_headers_that_were_sent_with_it():
+    first, last = Response(), Response()
+    first.request = HttpRequest("POST", "http://shop/login", data={"name": "a"}).prepare()
+    last.request, last.history, last.status_code = HttpRequest("GET", "http://shop/home").prepare(), [first], 200
+    raw = RawExchange("POST", "/login", last)
+    shown = raw.redacted(raw.credentials(), is_detailed=True)
+    assert shown.request_body == "name=a"
+    assert ("Content-Type", "application/x-www-form-urlencoded") in shown.request_headers
