@@ -154,7 +154,7 @@ services:
   app:
     image: local/deploy:2
     command: [sh, -c, 'echo start >> /data/starts; cat /data/starts; exec python -S /app.py serve 8000 /data']
-    environment: {BIND: 0.0.0.0}
+    environment: {BIND: 0.0.0.0, VERSION: "1"}
     ports: ["18474:8000"]
     volumes: ["./versioned_app.py:/app.py:ro", /data]
 """
