@@ -20,7 +20,7 @@ from swarmproof.report.comparison.drift import has_drifted, student_tail
 from swarmproof.report.comparison.outputs.console import trend_lines
 from swarmproof.report.comparison.outputs.pages import trend_page
 from swarmproof.report.comparison.result.of_trend import TrendResult, result_of_trend
-from swarmproof.report.reading import read_contents
+from swarmproof.report.reading import read_contents, read_figures
 
 S = 10**9
 RISING = [49 + 57 * build / 7 for build in range(8)]
@@ -181,13 +181,14 @@ def test_a_trend_does_not_keep_the_records_of_its_runs(tmp_path, monkeypatch, co
     paths = [str(build_run(tmp_path, place, {"GET /": 50}).path) for place in range(4)]
     stores, kept = weakref.WeakSet(), []
 
-    def read(run, **options):
+    def read(reader, run):
         gc.collect()
         kept.append(len(stores))
-        stores.add((contents := read_contents(run, **options)).latency)
+        stores.add((contents := reader(run)).latency)
         return contents
 
-    monkeypatch.setattr("swarmproof.commands.runs.read_contents", read)
+    for reader in read_contents, read_figures:
+        monkeypatch.setattr(f"swarmproof.commands.runs.{reader.__name__}", partial(read, reader))
     monkeypatch.chdir(tmp_path)
     assert CliRunner().invoke(app, [*command.split(), *paths]).exit_code == 0
     assert kept == [0, 1, 1, 1]
