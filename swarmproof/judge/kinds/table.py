@@ -490,6 +490,7 @@ KINDS: Final[dict[str, Kind]] = {
         TEST,
         "A page was never or no longer reached, because its requests were redirected to a login",
         effect=UNKNOWN,
+        remedy="check the script's login, and how long its sessions last",
         tolerances=("redirects",),
         names_subjects=True,
     ),
