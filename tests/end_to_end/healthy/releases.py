@@ -6,8 +6,8 @@ from pathlib import Path
 
 from tests.support.processes import ROOT
 
-#: The commit of the previous release, 0.6.0.
-PREVIOUS = "7755ab38e40fa6bedbcf0db882d0609bd5504027"
+#: The commit of the previous release, 0.7.0.
+PREVIOUS = "a17cc7c03a3f4a83e59a2748627a5ee57ec38d73"
 
 
 def installed(release: str, target: str, root: Path = ROOT) -> Path:
