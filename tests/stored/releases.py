@@ -85,5 +85,6 @@ WITH_FIGURES = (
         "value kind until user_class unit header slower failing split_value build label_build",
         "limit user_class number begin_s response_ms",
     ),
+    Release("e5e8ea3", "0.8.0", "base buyers lost main members new", "value kind effect says", "limit user_class"),
 )
 RELEASES = (FIRST, *WITH_FIGURES)
