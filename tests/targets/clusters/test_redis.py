@@ -123,7 +123,7 @@ def test_settings_reach_each_node(around: Context) -> None:
     redis.start()
     try:
         with redis.members[0].connect() as connection:
-            connection.status()
+            connection.node_status()
             store = connection._store  # type: ignore[attr-defined]
             said = store.connection.config_get("save", "appendonly", "maxmemory")
         assert said == {"save": "", "appendonly": "yes", "maxmemory": "12000000"}
