@@ -1,5 +1,6 @@
 """Users of `locust.contrib` under `swarmproof run`: those that can run here do, the others say what they lack."""
 
+import subprocess
 import sys
 from pathlib import Path
 
@@ -105,6 +106,13 @@ def test_a_file_that_cannot_be_imported_is_one_sentence(tmp_path: Path, line: st
 )
 def test_another_end_is_not_blamed_on_the_file(lines: list[str]) -> None:
     assert why_not_loaded(lines) == ""
+
+
+@pytest.mark.parametrize("image", ["", "workers:1"])
+def test_a_missing_module_keeps_its_remedy_beside_the_hint_of_python(image: str) -> None:
+    lines = subprocess.run([sys.executable, "-c", "import jsonn"], capture_output=True, text=True, check=False).stderr
+    why = why_not_loaded(['  File "/shop.py", line 3, in <module>', lines.splitlines()[-1]], image)
+    assert ("imports 'jsonn'" in why, "'json'" in why, image in why) == (True, True, True)
 
 
 @pytest.mark.parametrize(("caller", "is_blamed"), [("/env/site-packages/locust/main.py", False), ("/shop.py", True)])

@@ -18,7 +18,7 @@ _LINES: Final = 5
 _END_LINES: Final = 12
 #: Enough for the frames between a script and the code that refuses its `Load`.
 TRACEBACK_LINES: Final = 100
-_MISSING: Final = re.compile(r"ModuleNotFoundError: No module named '([\w.]+)'")
+_MISSING: Final = re.compile(r"ModuleNotFoundError: No module named '([\w.]+)'(\. .*)?")
 #: The folders of code that is not the user's, besides installed packages.
 _OUR_FOLDERS: Final = (PurePath(__file__).parents[2], PurePath(sysconfig.get_path("stdlib")))
 
@@ -45,14 +45,16 @@ def why_not_loaded(lines: Sequence[str], image: str = "") -> str:
     path, number = (in_script or places)[-1].groups()
     where = f"line {number} of {PurePath(path).name}"
     if missing := _MISSING.fullmatch(raised):
+        hint = missing[2] or ""  # Python's, such as a module with a similar name
         if image:
             return (
                 f"{where} imports {missing[1]!r}, which the image {image} lacks; add its package to the "
                 "requirements.txt of `swarmproof new workers`, or name your own module in `files` of [load.kubernetes]"
+                f"{hint}"
             )
         return (
             f"{where} imports {missing[1]!r}, which is not installed here; install the package that has it "
-            "for the same Python as swarmproof"
+            f"for the same Python as swarmproof{hint}"
         )
     is_ours = not any(_involves_locustfile(PurePath(place[1])) for place in places)
     if failure := failure_printed_as(raised, is_ours=is_ours):
