@@ -7,7 +7,6 @@ from pathlib import Path
 from typing import NamedTuple
 
 PUBLISHED_BEFORE = "2026-12-28"
-NODE = "nodejs=26"
 
 
 class Package(NamedTuple):
@@ -41,7 +40,9 @@ def pypi(name: str, version: str) -> Package:
     return Package(version, f"python3 -m venv --without-pip .; {install}")
 
 
-def npm(name: str, version: str, *, before: str = PUBLISHED_BEFORE, native: tuple[str, ...] = ()) -> Package:
+def npm(
+    name: str, version: str, *, before: str = PUBLISHED_BEFORE, native: tuple[str, ...] = (), node: int = 26
+) -> Package:
     """No install script runs. The `native` modules are compiled without optimization, which saves minutes."""
     options = f"--prefix . --ignore-scripts --no-audit --no-fund --loglevel=error --before {before}"
     gyp = "node conda/lib/node_modules/npm/node_modules/node-gyp/bin/node-gyp.js --loglevel=error"
@@ -49,4 +50,5 @@ def npm(name: str, version: str, *, before: str = PUBLISHED_BEFORE, native: tupl
     builds = [
         f'{flags} {gyp} rebuild -j max --nodedir="$PWD/conda" -C node_modules/{module} >/dev/null' for module in native
     ]
-    return Package(version, "; ".join([_conda_commands(NODE), f"npm install {options} {name}@{version}", *builds]))
+    steps = [_conda_commands(f"nodejs={node}"), f"npm install {options} {name}@{version}", *builds]
+    return Package(version, "; ".join(steps))

@@ -11,7 +11,8 @@ _PROGRAM = 'node "$PACKAGE/node_modules/@directus/api/dist/cli/run.js"'
 APPLICATION = Application(
     "directus",
     "JavaScript",
-    npm("directus", "11.17.4", before="2026-05-02", native=("sqlite3", "isolated-vm")),
+    # Even its newest release pins an isolated-vm that does not compile for Node.js 26.
+    npm("directus", "11.17.4", before="2026-05-02", native=("sqlite3", "isolated-vm"), node=22),
     setup=f"""
         mkdir uploads extensions; echo {{}} >package.json
         {_PROGRAM} bootstrap
