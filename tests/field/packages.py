@@ -35,9 +35,11 @@ def conda(name: str, version: str) -> Package:
     return Package(version, _conda_commands(f"{name}={version}"))
 
 
-def pypi(name: str, version: str) -> Package:
+def pypi(name: str, version: str, *, python: str = "") -> Package:
+    """`python` is the version for a package that does not install on ours."""
     install = f"uv pip install -q -p bin/python --exclude-newer {PUBLISHED_BEFORE} '{name}=={version}'"
-    return Package(version, f"python3 -m venv --without-pip .; {install}")
+    environment = _conda_commands(f"python={python}") if python else "python3 -m venv --without-pip ."
+    return Package(version, f"{environment}; {install}")
 
 
 def npm(

@@ -20,7 +20,7 @@ def _collections() -> Rows:
 APPLICATION = Application(
     "chroma",
     "Rust",
-    pypi("chromadb", "1.5.9"),
+    pypi("chromadb", "1.5.9", python="3.14"),  # onnxruntime has no wheel for 3.15
     start="chroma run --host 127.0.0.1 --port $PORT --path data",
     env={"ANONYMIZED_TELEMETRY": "False"},
     api=Api("/openapi.json", options=("--parameter=tenant=default_tenant", "--parameter=database=default_database")),
