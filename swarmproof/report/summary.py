@@ -313,7 +313,7 @@ class _Writer:
             return ""
         if default.holds:
             is_above = not parse(*sides_of(DEFAULT_LIMIT)).holds(default.measured or 0)
-            text = f"{default.limit} was met" + ", since one failure never misses it" * is_above
+            text = f"{default.limit} was met" + ", since so few failures do not miss it" * is_above
             if limits.results:  # beside the user's own limits, only a surprise is worth a clause
                 return text if is_above else ""
             return self._qualified(LIMITS, text)

@@ -66,7 +66,7 @@ def test_failures_without_a_limit_are_not_plain_green(tmp_path, limits, shown):
 def test_a_default_limit_that_is_met_above_its_figure_says_why(tmp_path, measured, is_explained):
     contents, default = killed(tmp_path), {"limit": "fail_ratio < 1% (default)", "measured": measured, "holds": True}
     contents.use_verdict(Verdict([Check("thresholds", "valid", "met", {"default": default})]))
-    assert any("one failure" in row.text for row in summary_of(contents).rows) == is_explained
+    assert any("so few failures" in row.text for row in summary_of(contents).rows) == is_explained
 
 
 def test_a_slowdown_that_outlasts_the_fault_is_in_the_table(tmp_path):

@@ -73,6 +73,19 @@ def test_a_route_misses_it_only_beyond_chance(ok, failed, holds):
     assert default_of(Shop().send("POST /pay", ok).fail("POST /pay", failed)) is holds
 
 
+@pytest.mark.parametrize(("failed", "holds"), [(2, True), (3, False)])
+def test_leaving_out_the_successes_around_a_fault_makes_no_miss(failed, holds):
+    shop = Shop(0).send("GET /page", 140, during=(0, 29)).send("GET /page", 140, during=(31, 40))
+    shop.fail("GET /page", failed, during=(5, 25))
+    assert default_of(shop, faults=[KILL]) is holds
+
+
+@pytest.mark.parametrize(("failed", "holds"), [(2, True), (9, False)])
+def test_many_successes_around_a_fault_hide_no_failures_beyond_chance(failed, holds):
+    shop = Shop(0).send("GET /page", 140, during=(0, 29)).send("GET /page", 2000, during=(31, 40))
+    assert default_of(shop.fail("GET /page", failed, during=(5, 25)), faults=[KILL]) is holds
+
+
 @pytest.mark.parametrize(("others", "holds"), [(0, False), (26, True)])
 def test_chance_explains_more_among_many_routes(others, holds):
     shop = Shop().send("POST /pay", 9).fail("POST /pay", 3)
@@ -130,7 +143,7 @@ def test_a_broken_route_is_named(route):
         lambda: Shop().fail("GET /page", 600),
         lambda: Shop(1).fail("GET /page", 311),
         lambda: Shop().fail("GET /page", 50).fail("GET /rare", 1),
-        lambda: Shop().fail("GET /page", 11, during=(55, 60)),
+        lambda: Shop().fail("GET /page", 13, during=(55, 60)),
         lambda: Shop().fail("GET /page", 11).fail("GET /a", 1).fail("GET /b", 1),
         lambda: with_flaky_routes(8),
     ],

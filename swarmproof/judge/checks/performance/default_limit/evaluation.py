@@ -19,6 +19,7 @@ from swarmproof.judge.checks.performance.default_limit.uncovered import Uncovere
 from swarmproof.judge.checks.performance.doubts import Caller, Cause, OfSamples, Outcome, decide
 from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.limit_language.limits import DEFAULT_LIMIT, Limit, Result, Stretch, parse, sides_of, stored_limits
+from swarmproof.judge.limit_language.phases import all_seconds
 from swarmproof.judge.outages.reconnects import is_overloaded
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, LatencyStore
@@ -93,15 +94,23 @@ def evaluate_default(case: Case, declared: Iterable[Limit]) -> Result | None:
     overall = _judged(case, store, "", sources, 0)
     if not (overall.counts.requests or overall.why):
         return None
+    if overall.outcome is Outcome.MISSED and _is_met_over_all_time(store, sources):
+        overall = _judged(case, store, "", sources, 1)
     troubled = {name for _, name in sources if _had_trouble(store, name)}
     judged = [overall, *(_judged_parts(case, store, sources, troubled) if troubled else ())]
     if any(one.outcome is Outcome.MISSED for one in judged):
         return _missed(case, store, judged, sorted(troubled))
     if why := next((one.why for one in judged if one.why), None):
         return Result(overall.counts.share, None, why.with_prefix(f"the default limit {_LIMIT} is unknown: "))
-    allowance = "" if _LIMIT.holds(overall.counts.share) else ", which one failure does not miss"
+    allowance = "" if _LIMIT.holds(overall.counts.share) else ", which so few failures do not miss"
     text = f"{_describe(overall, store)}, and the default limit is {_LIMIT}{allowance}"
     return Result(overall.counts.share, True, Message(f"{text}; a threshold on fail_ratio replaces it"))
+
+
+def _is_met_over_all_time(store: LatencyStore, sources: Iterable[Source]) -> bool:
+    """Whether the share is too high only without the requests around the faults. The rest is then just a part."""
+    (samples,) = _samples_of(store, dict.fromkeys(sources, Uncovered((all_seconds(store),), {})))
+    return _LIMIT.holds(_counts_of(samples).share)
 
 
 def _replaces_it(limit: Limit) -> bool:
