@@ -6,6 +6,7 @@ import io
 import itertools
 import json
 import re
+from compression import zstd
 from types import SimpleNamespace
 from typing import NamedTuple
 
@@ -40,8 +41,8 @@ def http_call(exchange: Exchange) -> Call | None:
         # A kill can fall between the headers and the body. Such a request cannot have taken effect.
         length = re.search(r"(?im)^content-length: (\d+)", head)
         return Call(name, body, False if length and len(body.encode()) < int(length[1]) else None)
-    if response.getheader("Content-Encoding") == "gzip":
-        reply = gzip.decompress(reply)
+    if codec := {"gzip": gzip, "zstd": zstd}.get(response.getheader("Content-Encoding")):
+        reply = codec.decompress(reply)
     is_ok = response.status < 400 if response.status < 500 else None
     found_nothing = name.startswith("GET ") and response.status in (403, 404)
     return Call(name, body, is_ok, reply.decode(), found_nothing, is_conflict=response.status == 409)
