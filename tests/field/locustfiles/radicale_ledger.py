@@ -6,6 +6,8 @@ from swarmproof import Ledger
 
 LOGIN = ("tester", "local-test-1")
 CALENDAR = "/tester/work/"
+# For all properties, Radicale reads every event, and so gets slower throughout a run.
+ONLY_THE_NAME = '<propfind xmlns="DAV:"><prop><displayname/></prop></propfind>'
 EVENT = """\
 BEGIN:VCALENDAR
 VERSION:2.0
@@ -28,7 +30,7 @@ class Colleague(HttpUser):
 
     @task
     def refresh(self):
-        self.client.request("PROPFIND", CALENDAR, headers={"Depth": "0"})
+        self.client.request("PROPFIND", CALENDAR, data=ONLY_THE_NAME, headers={"Depth": "0"})
 
     @task
     def invite(self):
