@@ -130,7 +130,7 @@ class Member(locust.HttpUser):
     @locust.task
     def browse(self):
         for path in {paths}:
-            self.client.get(path)
+            self.client.request("POST" if path == "/gate" else "GET", path)
 """
 USUAL = [f"max{{{name}}} < 2s" for name in ("GET /", "GET /old", "GET /docs", "POST /order", "POST /rate")]
 USUAL += ["max{POST /buy} < 2s", "max{POST /admin/enter} < 2s", "max{class:Guest} < 2s", "max{task:Guest.look} < 2s"]
@@ -217,6 +217,7 @@ def test_usual_redirects_leave_limits_decided(run):
         pytest.param(["/home", "/inbox", "/outbox"], [], ["/inbox", "/outbox"], id="two pages"),
         pytest.param(["/home", "/go"], [], ["/go"], id="a path to return to"),
         pytest.param(["/home", "/go"], ["--tolerate=redirects{GET /go}"], [], id="declared"),
+        pytest.param(["/go", "/gate", "/logout"], [], [], id="a test of the login"),
         pytest.param(["/home", "/logout"], [], [], id="a logout"),
         pytest.param(["/download", "/short"], [], [], id="two links to a file"),
         pytest.param(["/", "/old", "/docs"], [], [], id="moved pages"),

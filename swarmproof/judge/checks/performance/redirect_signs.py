@@ -62,7 +62,7 @@ def sent_to_login(store: LatencyStore, info: RunInfo) -> set[tuple[str, str]]:
     """Return the routes and pages of the unusual redirects that evidently led to a login.
 
     Such a page gets the path to return to, or is a form of `on_start`. A logout leads to that form too, so the user
-    must also have been turned away, or have reached no other page.
+    must also have been turned away, or have reached no other page. Tasks that submit that form are a test of the login.
     """
     recorded, classes = dict(recorded_diversions(store.evidence)), store.evidence.load.classes
     unusual = [diversion for diversion in recorded if is_unusual(store.evidence, info, diversion)]
@@ -71,16 +71,20 @@ def sent_to_login(store: LatencyStore, info: RunInfo) -> set[tuple[str, str]]:
         ends[diversion.user_class, diversion.page] += total_of(recorded[diversion])
 
     def is_login(one: Diversion) -> bool:
-        account = classes.get(one.user_class)
-        is_all = account is not None and ends[one.user_class, one.page] >= _successes_after_start(account)
+        later = _successes_after_start(classes[one.user_class]) if one.user_class in classes else Counter()
+        if later[f"POST {one.page}"]:
+            return False
+        is_all = 0 < later.total() <= ends[one.user_class, one.page]
         return one.kind is RedirectKind.DEFERRED or (f"POST {one.page}" in forms and (one in with_sign or is_all))
 
     return {(route_of(one.operation), one.page) for one in unusual if is_login(one)}
 
 
-def _successes_after_start(account: ClassAccount) -> int:
-    counts = ((name, outcomes[OK]) for name, outcomes in account.requests.items())
-    return sum(max(count - _sessions([account]) * (name in account.start_requests), 0) for name, count in counts)
+def _successes_after_start(account: ClassAccount) -> Counter[str]:
+    counts = Counter[str]()
+    for name, outcomes in account.requests.items():
+        counts[_without_query(name)] += max(outcomes[OK] - _sessions([account]) * (name in account.start_requests), 0)
+    return counts
 
 
 def _replacing(evidence: Evidence, unusual: Collection[Diversion]) -> set[Diversion]:
