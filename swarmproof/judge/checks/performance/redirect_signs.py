@@ -64,20 +64,25 @@ def sent_to_login(store: LatencyStore, info: RunInfo) -> set[tuple[str, str]]:
     Such a page gets the path to return to, or is a form of `on_start`. A logout leads to that form too, so the user
     must also have been turned away, or have reached no other page. Tasks that submit that form are a test of the login.
     """
-    recorded, classes = dict(recorded_diversions(store.evidence)), store.evidence.load.classes
-    unusual = [diversion for diversion in recorded if is_unusual(store.evidence, info, diversion)]
+    unusual, classes = _unusual_counts(store.evidence, info), store.evidence.load.classes
     forms, with_sign, ends = _start_routes(classes.values()), turned_away(store, unusual), Counter[tuple[str, str]]()
-    for diversion in unusual:
-        ends[diversion.user_class, diversion.page] += total_of(recorded[diversion])
+    successes = {name: _successes_after_start(account) for name, account in classes.items()}
+    for diversion, count in unusual.items():
+        ends[diversion.user_class, diversion.page] += count
 
     def is_login(one: Diversion) -> bool:
-        later = _successes_after_start(classes[one.user_class]) if one.user_class in classes else Counter()
+        later = successes.get(one.user_class, Counter())
         if later[f"POST {one.page}"]:
             return False
         is_all = 0 < later.total() <= ends[one.user_class, one.page]
         return one.kind is RedirectKind.DEFERRED or (f"POST {one.page}" in forms and (one in with_sign or is_all))
 
     return {(route_of(one.operation), one.page) for one in unusual if is_login(one)}
+
+
+def _unusual_counts(evidence: Evidence, info: RunInfo) -> dict[Diversion, int]:
+    recorded = recorded_diversions(evidence)
+    return {one: total_of(seconds) for one, seconds in recorded if is_unusual(evidence, info, one)}
 
 
 def _successes_after_start(account: ClassAccount) -> Counter[str]:
@@ -113,12 +118,11 @@ def _page_that_took_over(pages: Mapping[str, Counter[int]]) -> str | None:
 
 def redirects_without_sign(store: LatencyStore, info: RunInfo) -> Counter[tuple[str, str]]:
     """Count the unusual redirects that raise no doubt, by route and page."""
-    recorded = dict(recorded_diversions(store.evidence))
-    unusual = [diversion for diversion in recorded if is_unusual(store.evidence, info, diversion)]
+    unusual = _unusual_counts(store.evidence, info)
     counts, doubtful = Counter[tuple[str, str]](), turned_away(store, unusual)
-    for diversion in unusual:
+    for diversion, count in unusual.items():
         if diversion not in doubtful:
-            counts[route_of(diversion.operation), diversion.page] += total_of(recorded[diversion])
+            counts[route_of(diversion.operation), diversion.page] += count
     return counts
 
 

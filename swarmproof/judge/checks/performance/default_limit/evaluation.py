@@ -91,11 +91,9 @@ def evaluate_default(case: Case, declared: Iterable[Limit]) -> Result | None:
     if case.latency is None:
         return None
     store, sources = case.latency.measured(), uncovered_requests(case, case.latency, filter(_replaces_it, declared))
-    overall = _judged(case, store, "", sources, 0)
+    overall = _judged(case, store, "", sources, int(_is_only_a_part(store, sources)))
     if not (overall.counts.requests or overall.why):
         return None
-    if overall.outcome is Outcome.MISSED and _is_met_over_all_time(store, sources):
-        overall = _judged(case, store, "", sources, 1)
     troubled = {name for _, name in sources if _had_trouble(store, name)}
     judged = [overall, *(_judged_parts(case, store, sources, troubled) if troubled else ())]
     if any(one.outcome is Outcome.MISSED for one in judged):
@@ -107,8 +105,10 @@ def evaluate_default(case: Case, declared: Iterable[Limit]) -> Result | None:
     return Result(overall.counts.share, True, Message(f"{text}; a threshold on fail_ratio replaces it"))
 
 
-def _is_met_over_all_time(store: LatencyStore, sources: Iterable[Source]) -> bool:
-    """Whether the share is too high only without the requests around the faults. The rest is then just a part."""
+def _is_only_a_part(store: LatencyStore, sources: Mapping[Source, Uncovered]) -> bool:
+    """Whether the share is too high only without the requests around the faults."""
+    if not _total([*map(_counts_of, _samples_of(store, sources))], sources).is_too_many(0):
+        return False
     (samples,) = _samples_of(store, dict.fromkeys(sources, Uncovered((all_seconds(store),), {})))
     return _LIMIT.holds(_counts_of(samples).share)
 
@@ -153,8 +153,7 @@ def _had_trouble(store: LatencyStore, name: str) -> bool:
 def _judged(case: Case, store: LatencyStore, subject: str, sources: Mapping[Source, Uncovered], rivals: int) -> _Judged:
     parts = list(_samples_of(store, sources))
     own = list(map(_counts_of, parts))
-    failed = sum(one.failed for one in own) - sum(one.limited_failures for one in sources.values())
-    counts = _Counts(max(failed, 0), sum(one.requests for one in own))
+    counts = _total(own, sources)
     is_missed = counts.is_too_many(rivals)
     views = (part.viewed_as(_Part, counts=counts, rivals=rivals) for part in parts)
     asked = (view for view, one in zip(views, own, strict=True) if one.failed or not is_missed)
@@ -185,6 +184,11 @@ def _samples_of(store: LatencyStore, sources: Mapping[Source, Uncovered]) -> Ite
 def _counts_of(samples: Samples) -> _Counts:
     pushes = samples.total_of(samples.failed_pushes)
     return _Counts(samples.outcomes[FAILED] + pushes, sum(samples.outcomes) + pushes - samples.untimed)
+
+
+def _total(own: Sequence[_Counts], sources: Mapping[Source, Uncovered]) -> _Counts:
+    failed = sum(one.failed for one in own) - sum(one.limited_failures for one in sources.values())
+    return _Counts(max(failed, 0), sum(one.requests for one in own))
 
 
 def _describe(judged: _Judged, store: LatencyStore) -> str:
