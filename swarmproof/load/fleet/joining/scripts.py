@@ -69,7 +69,6 @@ def compare_scripts(master: ScriptDigests, worker: ScriptDigests) -> ScriptMisma
     found = []
     if changed := only_master & only_worker:
         found.append(f"its {name_some(sorted(changed))} differs from the master's")
-    # The main job's workers start from a built-in file, which imports the master's.
     if not worker["is_built_in"] or (only_master and not master["is_built_in"]):
         for side, names in (("master", only_master - changed), ("worker", only_worker - changed)):
             found += [f"only the {side} runs {name_some(sorted(names))}"] if names else []
@@ -81,6 +80,8 @@ def compare_scripts(master: ScriptDigests, worker: ScriptDigests) -> ScriptMisma
 
 
 def _unmatched(script: ScriptDigests, other: ScriptDigests) -> set[str]:
-    """Return the locustfiles of `script` that `other` neither runs nor imports."""
-    digests = {digest for _, digest in other["locustfiles"]}.union(other["modules"].values())
+    """Return the locustfiles of `script` that `other` does not run."""
+    digests = {digest for _, digest in other["locustfiles"]}
+    if other["is_built_in"]:  # the main job's workers start from a file that imports the master's
+        digests.update(other["modules"].values())
     return {name for name, digest in script["locustfiles"] if digest and digest not in digests}

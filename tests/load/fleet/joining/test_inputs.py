@@ -81,6 +81,7 @@ def test_only_abandoned_folders_are_removed(tmp_path, monkeypatch):
     [
         ({"locustfiles": [["renamed.py", "1"], ["shape.py", "2"]], "modules": {}}, None),
         ({"locustfiles": [["a.py", "9"], ["shape.py", "2"]]}, True),
+        ({"locustfiles": [["a.py", "9"], ["shape.py", "2"]], "modules": {"copy": "1"}}, True),
         ({"locustfiles": [["a.py", "1"]]}, False),
         ({"modules": {"settings": "9"}}, False),
         ({"user_classes": []}, False),
