@@ -257,7 +257,7 @@ class RawExchange:
         if step := self._failed_step:
             lines = dict.fromkeys([f"{self._method} {self._name}", *lines] if self.status else [*lines, step.line])
         body = self.body if is_detailed else None
-        if body and steps:  # a redirect drops the body and its headers
+        if body and steps and not steps[-1].request.body:  # a redirect has dropped the body and its headers
             sent_headers = _request_headers(steps[0])
         return Exchange(
             request=line(" -> ".join(lines) or f"{self._method} {self._name}"),

@@ -92,3 +92,13 @@ def test_a_redirected_form_shows_the_headers_that_were_sent_with_it():
     shown = raw.redacted(raw.credentials(), is_detailed=True)
     assert shown.request_body == "name=a"
     assert ("Content-Type", "application/x-www-form-urlencoded") in shown.request_headers
+
+
+def test_a_form_that_was_sent_on_to_another_host_shows_that_it_lost_its_authorization():
+    first, last = Response(), Response()
+    first.request = HttpRequest("POST", "http://shop/pay", data={"sum": "1"}, auth=("a", "b")).prepare()
+    last.request = HttpRequest("POST", "http://bank/pay", data={"sum": "1"}).prepare()
+    last.history, last.status_code = [first], 401
+    raw = RawExchange("POST", "/pay", last)
+    shown = raw.redacted(raw.credentials(), is_detailed=True)
+    assert set(dict(shown.request_headers)) == {"Content-Type", "Content-Length"}
