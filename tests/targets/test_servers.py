@@ -104,7 +104,7 @@ def test_a_command_is_ready_when_its_log_says_so(around: Context) -> None:
 
 def test_a_command_that_never_listens_is_stopped_again(around: Context) -> None:
     target = CommandTarget("sleep 300", around, name="mine", ready_within_s=0.2)
-    expected = r"mine did not accept connections on port .* Connection refused.*ready_within"
+    expected = r"mine did not accept connections on port .*ready_within.* Connection refused"
     with pytest.raises(TargetNotReady, match=expected):
         target.start()
     assert target.members[0].process.state is State.EXITED

@@ -18,7 +18,7 @@ from swarmproof.systems.command.readiness import (
 from swarmproof.targets.base import LOOPBACK, Context, Member
 from swarmproof.targets.disks import check_disk
 from swarmproof.targets.originals import Originals
-from swarmproof.targets.runtime.errors import TargetNotReady, TargetNotStarted
+from swarmproof.targets.runtime.errors import TargetNotStarted
 from swarmproof.targets.runtime.node import FailedProbe
 from swarmproof.targets.runtime.process import describe_ending
 from swarmproof.targets.runtime.sockets.loopback import probe_port
@@ -87,31 +87,25 @@ class CommandMember(Member):
         self.process.start()
 
     def wait_until_ready(self, timeout_s: float | None = None) -> None:
-        if timeout_s is not None or self._load_can_wait():
-            self._await_ready(_RESTART_WITHIN_S if timeout_s is None else timeout_s)
-        else:
-            try:
-                self._await_ready(self._ready_within_s)
-            except TargetNotReady as error:
-                raise TargetNotReady(f"{error}; if it only needs longer, raise ready_within") from None
-        if self._hub is not None:
-            self.process.wait_until(self._is_reachable, 2 * _BOUND_WITHIN_S, "listen on {host}")
-
-    def _await_ready(self, within_s: float) -> None:
+        within_s, key = (_RESTART_WITHIN_S, "") if self._load_can_wait() else (self._ready_within_s, "ready_within")
+        if timeout_s is not None:
+            within_s, key = timeout_s, ""
         if isinstance(self._ready, RunningReady):
             self.process.wait_for_exit(min(self._ready.for_s, within_s))
             self.process.wait_until(self.answers, within_s, "keep running")
         elif isinstance(self._ready, LogReady):
-            self.process.wait_for_line(self._ready.pattern, within_s)
+            self.process.wait_for_line(self._ready.pattern, within_s, key)
         elif isinstance(self._ready, HttpReady):
             asked = f"http://{self._ready.host}:{self._ready.port}{self._ready.path}"
-            self.process.wait_until(self._is_ready, within_s, f"answer GET {asked} with a status below 400")
+            self.process.wait_until(self._is_ready, within_s, f"answer GET {asked} with a status below 400", key)
         elif isinstance(self._ready, AnswerReady):
             with closing(AnswerProbe(*self._ready)) as probe:
                 what = f"answer an HTTP request on port {self._ready.port}"
-                self.process.wait_until(lambda: self._is_reachable() and self._probe(probe), within_s, what)
+                self.process.wait_until(lambda: self._is_reachable() and self._probe(probe), within_s, what, key)
         else:
-            self.process.wait_until(self._is_ready, within_s, f"accept connections on port {self._ready.port}")
+            self.process.wait_until(self._is_ready, within_s, f"accept connections on port {self._ready.port}", key)
+        if self._hub is not None:
+            self.process.wait_until(self._is_reachable, 2 * _BOUND_WITHIN_S, "listen on {host}")
 
     def _is_ready(self) -> bool | FailedProbe:
         return self._is_reachable() and self._probe(self._passes_probe)

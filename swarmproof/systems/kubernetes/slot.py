@@ -80,8 +80,10 @@ class Slot:
 
     start = stop = terminate = kill = pause = signal = signal_main = kill_child = expect_end = _refuse
 
-    def wait_until[Result](self, probe: Callable[[], Result | None], timeout_s: float, what: str) -> Result:
+    def wait_until[Result](
+        self, probe: Callable[[], Result | None], timeout_s: float, what: str, key: str = ""
+    ) -> Result:
         self._refuse()
 
-    def wait_for_line(self, pattern: re.Pattern[str], timeout_s: float) -> re.Match[str]:
+    def wait_for_line(self, pattern: re.Pattern[str], timeout_s: float, key: str = "") -> re.Match[str]:
         self._refuse()

@@ -20,7 +20,7 @@ from swarmproof.core.redaction.logs import (
 )
 from swarmproof.core.stack_traces import SEARCHED_LINES, ending
 from swarmproof.targets.runtime.ending import is_hangup_ignored
-from swarmproof.targets.runtime.errors import TargetNotReady, TargetNotStarted
+from swarmproof.targets.runtime.errors import TargetNotReady, TargetNotStarted, describe_timeout
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.runtime.inspection import delivery_of, family_of, kill_descendant, listening_addresses
 from swarmproof.targets.runtime.launcher import RESET_HANGUP_VARIABLE
@@ -245,10 +245,12 @@ class ChildProcess:
                 self._guard.release(tree)
                 raise TargetNotStarted(f"cannot start {self.name}: {OUT_OF_MEMORY}") from error
 
-    def wait_until[Result](self, probe: Callable[[], Result | None], timeout_s: float, what: str) -> Result:
+    def wait_until[Result](
+        self, probe: Callable[[], Result | None], timeout_s: float, what: str, key: str = ""
+    ) -> Result:
         """Call `probe` until it gives something true. Errors: TargetNotStarted on death, TargetNotReady on timeout.
 
-        `what` completes the sentence "NAME did not ... within 10 s".
+        `what` completes the sentence "NAME did not ... within 10 s", and `key` is the plan's name for that time.
         """
         deadline = time.monotonic() + timeout_s
         while True:
@@ -264,10 +266,10 @@ class ChildProcess:
                 attempt = f"{_describe_attempt(result)}; " if isinstance(result, FailedProbe) else ""
                 if attempt and (addresses := listening_addresses(self.pids())):
                     attempt += f"it listens on {', '.join(addresses)}; "
-                raise TargetNotReady(f"{self.name} did not {what} within {timeout_s:g} s; {attempt}{log}")
+                raise TargetNotReady(f"{describe_timeout(self.name, what, timeout_s, key)}; {attempt}{log}")
             self._exited.wait(LOOK_AGAIN_S)
 
-    def wait_for_line(self, pattern: re.Pattern[str], timeout_s: float) -> re.Match[str]:
+    def wait_for_line(self, pattern: re.Pattern[str], timeout_s: float, key: str = "") -> re.Match[str]:
         """The first match of `pattern` in what this start wrote to its log. Errors as `wait_until`."""
         offset, window = self._log_offset_bytes, b""
 
@@ -280,7 +282,7 @@ class ChildProcess:
                 window, offset = kept + log.read(SCAN_BYTES), log.tell()
             return pattern.search(window.decode("utf-8", "replace"))
 
-        return self.wait_until(search, timeout_s, f"write a line like {pattern.pattern!r} to its log")
+        return self.wait_until(search, timeout_s, f"write a line like {pattern.pattern!r} to its log", key)
 
     def wait_for_exit(self, timeout_s: float | None = None) -> bool:
         """Wait for the end of the process; whether it has ended."""

@@ -12,7 +12,7 @@ from typing import IO, Any, Final
 from swarmproof.records.run.resources import CpuDemand
 from swarmproof.targets.runtime.agent.folder import AgentFolder, read_secret
 from swarmproof.targets.runtime.control import ControlError, Reply, ask
-from swarmproof.targets.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
+from swarmproof.targets.runtime.errors import TargetError, TargetNotReady, TargetNotStarted, describe_timeout
 from swarmproof.targets.runtime.node import Child, Delivery, Node, State, Usage
 from swarmproof.targets.runtime.process import (
     KILL_WITHIN_S,
@@ -174,19 +174,23 @@ class AgentNode:
     def expect_end(self, wanted: bool = True) -> None:
         self._end_is_wanted, self._should_run = wanted, not wanted
 
-    def wait_until[Result](self, probe: Callable[[], Result | None], timeout_s: float, what: str) -> Result:
+    def wait_until[Result](
+        self, probe: Callable[[], Result | None], timeout_s: float, what: str, key: str = ""
+    ) -> Result:
         deadline = time.monotonic() + timeout_s
         while self.pid is not None:
             if result := probe():
                 return result
             if time.monotonic() > deadline:
-                raise TargetNotReady(self._with_log(f"{self.name} did not {what} within {timeout_s:g} s"))
+                raise TargetNotReady(self._with_log(describe_timeout(self.name, what, timeout_s, key)))
             time.sleep(_POLL_S)
         raise TargetNotStarted(self._with_log(f"{self.name} did not start: it {self.describe_end()}"))
 
-    def wait_for_line(self, pattern: re.Pattern[str], timeout_s: float) -> re.Match[str]:
+    def wait_for_line(self, pattern: re.Pattern[str], timeout_s: float, key: str = "") -> re.Match[str]:
         what = f"write a line like {pattern.pattern!r} to its log"
-        return self.wait_until(lambda: pattern.search(log_tail(self.log_path, self._log_offset_bytes)), timeout_s, what)
+        return self.wait_until(
+            lambda: pattern.search(log_tail(self.log_path, self._log_offset_bytes)), timeout_s, what, key
+        )
 
     def wait_for_exit(self, timeout_s: float | None = None) -> bool:
         return self.pid is None or self._exited.wait(timeout_s)
