@@ -11,7 +11,7 @@ from swarmproof.core.listing import and_more, name_some
 from swarmproof.core.redaction import redact
 from swarmproof.judge.answers import Finding
 from swarmproof.judge.checks.performance.redirect_signs import redirects_without_sign
-from swarmproof.judge.kinds import FAILED_REQUESTS, UNREACHED_PAGE
+from swarmproof.judge.kinds import FAILED_REQUESTS, SENT_TO_LOGIN, UNREACHED_PAGE
 from swarmproof.judge.questions import INVALID, NOT_CLAIMED, NOTED
 from swarmproof.judge.verdict import NO_WRITE_CHECKED
 from swarmproof.records.run.faults import describe_originals
@@ -67,7 +67,7 @@ def remarks_of(
         "example": _examples(contents, problems),
         "reply": [_reply_before_exception(contents)] if is_script_blamed else [],
         "failed": [] if are_failures_stated else _failed_requests(contents, reasons_shown, details),
-        "redirect": [*islice(bad_redirects(contents), 2), other_pages(contents, noted)],
+        "redirect": [*islice(bad_redirects(contents), 2), other_pages(contents, [*problems, *noted])],
         "forms": [forms_text(contents)],
         "observed": _by_kind([finding for finding in untold if finding.effect == NOTED], details),
         "script": [] if is_script_blamed or _are_exceptions_from_faults(contents) else [_exceptions(load, details)],
@@ -161,7 +161,7 @@ def _was_only_cut_off(contents: Contents, name: str) -> bool:
 
 def other_pages(contents: Contents, told: Sequence[Finding] = ()) -> str:
     """Say where the redirects led that are neither usual nor in doubt, unless one of the findings `told` does."""
-    named = {finding.subject for finding in told if finding.kind == UNREACHED_PAGE}
+    named = {finding.subject for finding in told if finding.kind in (UNREACHED_PAGE, SENT_TO_LOGIN)}
     texts = [
         f"{count(number)} × {route} led to {shown_page(page)}"
         for (route, page), number in redirects_without_sign(contents.latency, contents.info).most_common()

@@ -10,6 +10,7 @@ import pytest
 from swarmproof.judge.checks.performance.redirect_signs import redirects_without_sign
 from swarmproof.judge.kinds import SENT_TO_LOGIN
 from swarmproof.report.reading import read_contents
+from swarmproof.report.topics.remarks import remarks_of
 from tests.support.real_runs import count_in, real_run
 
 SERVER = """
@@ -36,6 +37,8 @@ class Handler(BaseHTTPRequestHandler):
             status, location = 302, "/gate"
         elif self.path == "/account":
             time.sleep(0.2)
+        elif self.path == "/session":
+            status, location = 303, "/go?signed-in"
         self.send_response(status)
         if location:
             self.send_header("Location", location)
@@ -130,7 +133,7 @@ class Member(locust.HttpUser):
     @locust.task
     def browse(self):
         for path in {paths}:
-            self.client.request("POST" if path == "/gate" else "GET", path)
+            self.client.request("POST" if path in ("/gate", "/session", "/order") else "GET", path)
 """
 USUAL = [f"max{{{name}}} < 2s" for name in ("GET /", "GET /old", "GET /docs", "POST /order", "POST /rate")]
 USUAL += ["max{POST /buy} < 2s", "max{POST /admin/enter} < 2s", "max{class:Guest} < 2s", "max{task:Guest.look} < 2s"]
@@ -218,6 +221,8 @@ def test_usual_redirects_leave_limits_decided(run):
         pytest.param(["/home", "/go"], [], ["/go"], id="a path to return to"),
         pytest.param(["/home", "/go"], ["--tolerate=redirects{GET /go}"], [], id="declared"),
         pytest.param(["/go", "/gate", "/logout"], [], [], id="a test of the login"),
+        pytest.param(["/go", "/session", "/logout"], [], [], id="a login form that posts to another address"),
+        pytest.param(["/order", "/go"], [], ["/go"], id="a form that leads elsewhere"),
         pytest.param(["/home", "/logout"], [], [], id="a logout"),
         pytest.param(["/download", "/short"], [], [], id="two links to a file"),
         pytest.param(["/", "/old", "/docs"], [], [], id="moved pages"),
@@ -231,6 +236,9 @@ def test_users_that_only_saw_the_login_do_not_pass(tmp_path, url, paths, argumen
     problems = read_contents(result.directory).result.decision.problems
     assert (result.returncode, {one.kind for one in problems}) == ((2, {SENT_TO_LOGIN}) if refused else (0, set()))
     assert all(f"GET {path}" in result.fields.reason for path in refused)
+    contents = read_contents(result.directory)
+    repeated = [remark.text for remark in remarks_of(contents, contents.result) if remark.label == "redirect"]
+    assert not any(f"GET {path} " in text for path in refused for text in repeated)
 
 
 @pytest.mark.extended

@@ -23,7 +23,9 @@ from swarmproof.records.service.routes import NEW_PAGES, route_of
 class _Redirects:
     """Where each route was redirected to, and how the users requested it."""
 
-    def __init__(self, latency: LatencyStore) -> None:
+    def __init__(self, latency: LatencyStore, logins: Collection[tuple[str, str]]) -> None:
+        #: The routes and destinations of the redirects that led to a login.
+        self.logins = logins
         self.destinations: dict[str, Counter[str]] = defaultdict(Counter)
         for (route, destination), seconds in latency.evidence.redirects.seconds.items():
             self.destinations[route][destination] = seconds.total()
@@ -40,7 +42,7 @@ class _Redirects:
             self._kinds[route_of(diversion.operation), diversion.page].add(diversion.kind)
 
     def is_suspect(self, route: str, destination: str) -> bool:
-        """A form leads to its result and `/` to a start page, so these count only on the way to a login."""
+        """A form leads to its result and `/` to a start page, so these count only if `on_start` posts there."""
         if (known := self._kinds[route, destination]) and all(kind.is_answer for kind in known):
             return False
         is_page = route.startswith("GET ") and route != "GET /" and destination != NEW_PAGES
@@ -59,23 +61,23 @@ def unreached_pages(latency: LatencyStore, info: RunInfo, faults: Sequence[Fault
     """Describe the routes that were never reached, and then those that some users no longer reached."""
     if not latency.evidence.redirects.seconds:
         return
-    redirects, logins, kinds = _Redirects(latency), sent_to_login(latency, info), dict[str, str]()
-    found = dict(_after_failed_logins(latency, faults, redirects.at_start, redirects.successes))
+    redirects = _Redirects(latency, sent_to_login(latency, info))
+    found = {route: (page, text) for route, page, text in _after_failed_logins(latency, faults, redirects)}
     for route, counts in sorted(redirects.destinations.items()):
         ((destination, count),) = counts.most_common(1)
         if count >= redirects.successes[route] and redirects.is_suspect(route, destination):
-            found[route] = f"all {grouped(count)} requests for {route} were redirected to {destination}"
-            kinds[route] = SENT_TO_LOGIN if (route, destination) in logins else UNREACHED_PAGE
+            found[route] = destination, f"all {grouped(count)} requests for {route} were redirected to {destination}"
     step = f"run {TRY} to see the redirect; if it is intended, add {tolerate_options('redirects', found)}"
-    for route, text in found.items():
-        yield Observation(kinds.get(route, UNREACHED_PAGE), route, text, next_step=step)
+    for route, (destination, text) in found.items():
+        kind = SENT_TO_LOGIN if (route, destination) in redirects.logins else UNREACHED_PAGE
+        yield Observation(kind, route, text, next_step=step)
     lost = {
         route: rows
         for (route, destination), rows in sorted(_lasting_redirects(latency, faults).items())
         if route not in found
         if redirects.is_beyond_chance(route, destination, rows) and redirects.is_suspect(route, destination)
     }
-    yield from _of_lost_pages(lost, logins)
+    yield from _of_lost_pages(lost, redirects.logins)
 
 
 def _of_lost_pages(
@@ -91,20 +93,20 @@ def _of_lost_pages(
 
 
 def _after_failed_logins(
-    latency: LatencyStore, faults: Sequence[FaultPeriod], at_start: Collection[str], successes: Counter[str]
-) -> Iterator[tuple[str, str]]:
-    """Describe the routes that led some users back to a form of `on_start` that never accepted them."""
+    latency: LatencyStore, faults: Sequence[FaultPeriod], redirects: _Redirects
+) -> Iterator[tuple[str, str, str]]:
+    """Describe the routes that led some users back to a login that never accepted them."""
     until_s = min((fault.requested_ns / NS_PER_S for fault in faults), default=math.inf)
     refused = Counter[str]()
     for row in latency.evidence.interruptions.rows(kinds={InterruptionKind.FAILURE}):
         if row.ending is not InterruptionEnd.SERVED and not row.was_regular and row.noticed_s < until_s:
             refused[route_of(row.name.partition("?")[0])] += row.users
     for (route, destination), seconds in sorted(latency.evidence.redirects.seconds.items()):
-        login, count = f"POST {destination}", seconds.total()
-        # A logout leads there for everybody.
-        if login in at_start and refused[login] and min(seconds) < until_s and REPEATED <= count < successes[route]:
-            text = f"{route} was redirected to {destination} {grouped(count)} of {grouped(successes[route])} times"
-            yield route, f"{text}, and {login} failed for {plural(refused[login], 'user')}"
+        login, count, successes = f"POST {destination}", seconds.total(), redirects.successes[route]
+        is_refused = (route, destination) in redirects.logins and refused[login]
+        if is_refused and min(seconds) < until_s and REPEATED <= count < successes:
+            text = f"{route} was redirected to {destination} {grouped(count)} of {grouped(successes)} times"
+            yield route, destination, f"{text}, and {login} failed for {plural(refused[login], 'user')}"
 
 
 def _lasting_redirects(

@@ -62,17 +62,18 @@ def sent_to_login(store: LatencyStore, info: RunInfo) -> set[tuple[str, str]]:
     """Return the routes and pages of the unusual redirects that evidently led to a login.
 
     Such a page gets the path to return to, or is a form of `on_start`. A logout leads to that form too, so the user
-    must also have been turned away, or have reached no other page. Tasks that submit that form are a test of the login.
+    must also have been turned away, or have reached no other page. Tasks that sign in themselves test the login.
     """
     unusual, classes = _unusual_counts(store.evidence, info), store.evidence.load.classes
     forms, with_sign, ends = _start_routes(classes.values()), turned_away(store, unusual), Counter[tuple[str, str]]()
     successes = {name: _successes_after_start(account) for name, account in classes.items()}
     for diversion, count in unusual.items():
         ends[diversion.user_class, diversion.page] += count
+    passed = _passed_by_forms(store, unusual)
 
     def is_login(one: Diversion) -> bool:
         later = successes.get(one.user_class, Counter())
-        if later[f"POST {one.page}"]:
+        if later[f"POST {one.page}"] or (one.user_class, one.page) in passed:
             return False
         is_all = 0 < later.total() <= ends[one.user_class, one.page]
         return one.kind is RedirectKind.DEFERRED or (f"POST {one.page}" in forms and (one in with_sign or is_all))
@@ -83,6 +84,15 @@ def sent_to_login(store: LatencyStore, info: RunInfo) -> set[tuple[str, str]]:
 def _unusual_counts(evidence: Evidence, info: RunInfo) -> dict[Diversion, int]:
     recorded = recorded_diversions(evidence)
     return {one: total_of(seconds) for one, seconds in recorded if is_unusual(evidence, info, one)}
+
+
+def _passed_by_forms(store: LatencyStore, unusual: Collection[Diversion]) -> set[tuple[str, str]]:
+    """Return the classes and pages that stood before a route which only a form of the tasks reached."""
+    forms = (one for one in store.evidence.diverted_samples.seconds if one.kind is RedirectKind.AFTER_FORM)
+    results = {(one.user_class, _without_query(f"GET {one.page}")) for one in forms if one.is_in_task}
+    behind = [one for one in unusual if (one.user_class, _without_query(one.operation)) in results]
+    reached = reached_routes(store, behind)
+    return {(one.user_class, one.page) for one in behind if route_of(one.operation) not in reached}
 
 
 def _successes_after_start(account: ClassAccount) -> Counter[str]:

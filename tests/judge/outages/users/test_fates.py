@@ -11,7 +11,7 @@ from swarmproof.judge.checks.load.failed_load import FailedLoad
 from swarmproof.judge.checks.load.redirects import unreached_pages
 from swarmproof.judge.checks.observations import failed_requests
 from swarmproof.judge.checks.performance import thresholds
-from swarmproof.judge.kinds import FAILED_NAME, SILENCE, UNSERVED_USERS
+from swarmproof.judge.kinds import FAILED_NAME, SENT_TO_LOGIN, SILENCE, UNSERVED_USERS
 from swarmproof.judge.outages.ending import Wait, awaited
 from swarmproof.judge.verdict import MISSED, UNKNOWN, VALID
 from swarmproof.records.measurements.generator_stalls import Stall
@@ -372,7 +372,7 @@ def test_a_user_whose_first_failure_has_a_new_name_is_affected():
 
 
 @pytest.mark.parametrize("tries_again", [False, True])
-def test_redirects_to_a_login_that_refused_the_users_are_noted(tries_again):
+def test_redirects_to_a_login_that_refused_the_users_are_found(tries_again):
     def script(user):
         user.crowd.account.start_requests.add("POST /login")
         is_refused = user.number < VICTIMS
@@ -384,7 +384,7 @@ def test_redirects_to_a_login_that_refused_the_users_are_noted(tries_again):
 
     case = Crowd(script, faults=()).case()
     found = unreached_pages(case.latency, case.info)
-    assert [note.subject for note in found] == ([] if tries_again else [ORDER])
+    assert [(note.kind, note.subject) for note in found] == ([] if tries_again else [(SENT_TO_LOGIN, ORDER)])
 
 
 @pytest.mark.parametrize("failures", [1, 2, 20])
