@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import gevent
 from gevent.pool import Group
 
+from swarmproof.core.registry import PluginError
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.affected import WITH_HISTORY
 from swarmproof.load.control.environment_state import COMMANDER
@@ -28,7 +29,7 @@ from swarmproof.load.startup.script_output import announce_warning
 from swarmproof.records.histories.events import invoked_workloads
 from swarmproof.records.histories.operations import OURS, HistoryError, invoked_keys
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.records.workloads import OPERATION_BYTES, installed
+from swarmproof.records.workloads import OPERATION_BYTES, SPECS
 
 if TYPE_CHECKING:
     from locust.env import Environment
@@ -67,6 +68,13 @@ class _Folder:
                     self.sampled_bytes, wanted = before + offset, wanted - 1
                     yield
             yield
+
+
+def _operation_bytes(workload: str) -> float:
+    """Only this workload is loaded, because an import blocks the users."""
+    with suppress(KeyError, PluginError):  # the check reports a missing or broken workload
+        return SPECS[workload].operation_bytes
+    return 0
 
 
 class MemoryShortage(NamedTuple):
@@ -111,10 +119,7 @@ class MemoryForecast:
             self._busiest_key_bytes = share * (key_operations * OPERATION_BYTES + keys.size_bytes)
             needed_bytes += key_operations * _OUTLINE_BYTES + self._busiest_key_bytes
         if events.sample:
-            specs = installed()  # the first call blocks the users while it searches for plugins
-            of_sample = sum(
-                count * specs[name].operation_bytes for name, count in events.sample.items() if name in specs
-            )
+            of_sample = sum(count * _operation_bytes(name) for name, count in events.sample.items())
             needed_bytes += events.size_bytes * (1 + of_sample / events.sampled_bytes)  # the values, and the rest
         self._needs.append((elapsed_s, needed_bytes))
         while self._needs[1][0] < elapsed_s / 2:
