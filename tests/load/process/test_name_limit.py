@@ -13,6 +13,7 @@ from swarmproof.load.process.measuring.generator_health import GeneratorHealth
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.offered import Offered
 from swarmproof.records.measurements.request_names import OTHER_NAMES
+from swarmproof.report.published.error_kinds import OTHER_ERROR
 from swarmproof.web.monitoring.metrics import RunCollector
 from tests.load.script.pages import pages
 from tests.locustfiles.runs import LocustRun, run_locust
@@ -98,4 +99,4 @@ def test_labels_of_metrics_have_no_control_characters_and_no_duplicates(result: 
     run.health, run.offered, run.lost_workers = GeneratorHealth(), Offered(), set()
     samples = [sample for family in RunCollector(run).collect() for sample in family.samples]
     assert all(value.isprintable() for sample in samples for value in sample.labels.values())
-    assert [sample.value for sample in samples if sample.labels.get("error") == "\\x07"] == [2]
+    assert [sample.value for sample in samples if sample.labels.get("error") == OTHER_ERROR] == [2]

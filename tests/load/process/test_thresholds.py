@@ -46,7 +46,7 @@ def test_limits_that_are_all_kept_leave_exit_code_0(tmp_path: Path) -> None:
     limits = ("--threshold", "p99.99{tick}<5s; rate over 1s > 1")
     code, output = run_locust(tmp_path, *LOAD, "-t", "3s", *limits)
     assert code == 0, output
-    assert output.count("threshold  passed") == 2
+    assert output.count("threshold  passed") == 3  # with the default limit
 
 
 @pytest.mark.extended
@@ -61,7 +61,9 @@ def test_a_reply_that_broke_the_protocol_outranks_a_missed_limit(tmp_path: Path)
     arguments = ("-t", "1s", "--threshold", "rate>1000000", "--junit-xml", "junit.xml")
     code, output = run_locust(tmp_path, *LOAD, *arguments, CLOCKWORK_VIOLATES="1")
     assert code == 1, output
-    assert cases(tmp_path / "junit.xml") == {"requests": False, "threshold rate > 1000000": False}
+    assert cases(tmp_path / "junit.xml") == dict.fromkeys(
+        ("requests", "threshold rate > 1000000", "threshold fail_ratio < 1% (default)"), False
+    )
 
 
 @pytest.mark.extended
