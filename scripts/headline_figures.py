@@ -59,10 +59,10 @@ _FIGURES: Final = (
     Figure(
         "Client cost of a checked request",
         (
-            "Best case: checked 64-byte envelope echoes, one at a time, with `--engine`",
-            "{envelope engine, depth 1;|requests/s} a second",
-            "{stock Locust, raw socket|requests/s} with a plain socket in stock Locust",
-            "higher",
+            "Best case: CPU time for a checked 64-byte envelope echo, with `--engine`",
+            "{envelope engine, depth 1;|x floor} times a bare socket's",
+            "{stock Locust, raw socket|x floor} times with a socket in stock Locust",
+            "lower",
         ),
     ),
     Figure(

@@ -24,7 +24,7 @@ _SECTION: Final = re.compile(r"(?<=\n)(?=## )")
 _COMMAND: Final = re.compile(r"```console\n\$ (.*?)(?:\s+#.*)?\n```\n")
 _RESULT: Final = re.compile(r"(?:\nMeasured on .*\n)?(?:\n(?:\|.*\n)+|\n```text\n(?s:.*?)```\n)*")
 #: A benchmark's own goals and diagnostics mean nothing to users.
-_OMITTED_COLUMNS: Final = ("bar", "budget", "worst hub lag", "longest turn")
+_OMITTED_COLUMNS: Final = ("bar", "budget", "bound", "holds", "worst hub lag", "longest turn")
 
 
 def main() -> None:
