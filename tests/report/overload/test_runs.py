@@ -1,5 +1,6 @@
 """Real users against a server that no plan starts. Both servers take about two seconds, and only one has a queue."""
 
+import io
 import shlex
 import threading
 import time
@@ -8,6 +9,8 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
+from swarmproof.conclusion import summary
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.report.reading import read_contents
 from tests.support.real_runs import real_run
 
@@ -82,7 +85,7 @@ def loaded(folder, work_s, delay_s, **options):
         pytest.param({"command": "locust"}, id="locust", marks=pytest.mark.extended),
     ],
 )
-def test_one_worker_is_called_overloaded(tmp_path, options):
+def test_one_worker_is_called_overloaded(tmp_path, monkeypatch, options):
     result, url, replies_s = loaded(tmp_path, 0.1, 0, **options)
     overload = read_contents(result.directory).overload.found
     assert overload, result.console
@@ -91,6 +94,10 @@ def test_one_worker_is_called_overloaded(tmp_path, options):
     assert "\noverload  " in result.console
     (step,) = (step for step in result.fields.next_steps if "swarmproof capacity" in step)
     assert shlex.split(step.split("`")[1])[3:] == ["-H", url, "--threshold", "p95 < 500ms"]
+    for wants_details in (False, True):  # plain Locust prints this for a test without a verdict
+        monkeypatch.setattr(summary, "wants_details", wants_details.__bool__)
+        summary.print_summary(result.directory, LatencyStore.load(result.directory).measured(), text := io.StringIO())
+        assert "\noverload  " in text.getvalue()
 
 
 @pytest.mark.further
