@@ -450,8 +450,8 @@ MEASURED = (
     "benchmarks.http_traffic",
     "benchmarks.http_traffic.paired --without-visits",
     "benchmarks.http_traffic.paired --rows visit,visit-floor,visit-k6,visit-stock --seconds 4",
-    "benchmarks.http_traffic.punctual",
-    "benchmarks.http_traffic.punctual --visits --near 700 --seconds 15",
+    "benchmarks.http_traffic.punctual --near 1550",
+    "benchmarks.http_traffic.punctual --visits --near 120 --seconds 15",
     "benchmarks.grpc_calls",
     "benchmarks.queue_rows",
     "benchmarks.rpc_calls --rounds 5",
@@ -467,7 +467,6 @@ MEASURED = (
     "tests.judge.agreement --histories 28000",
     "tests.judge.outages.simulator published 1000 --model",
     "tests.judge.outages.simulator published 100 --families",
-    "tests.judge.transactions.agreement --histories 100000 --jobs 2",
     "benchmarks.raft_vs_etcd --rounds 2 --seconds 4 --kills 20",
     "benchmarks.accuracy --short --summary",
 )
