@@ -3,7 +3,6 @@
 import json
 import math
 import os
-import re
 import threading
 import time
 from collections.abc import Callable
@@ -17,7 +16,7 @@ from swarmproof.core.stack_traces import SEARCHED_LINES, ending
 from swarmproof.faults.kinds.signals import STOP_SIGNALS
 from swarmproof.systems.compose import inspection, logs
 from swarmproof.systems.compose.engine import Engine, EngineError, frames
-from swarmproof.targets.runtime.errors import TargetError, TargetNotReady, TargetNotStarted, describe_timeout
+from swarmproof.targets.runtime.errors import TargetError, TargetNotStarted
 from swarmproof.targets.runtime.node import Child, Delivery, Node, State, Usage
 from swarmproof.targets.runtime.process import (
     KILL_WITHIN_S,
@@ -28,6 +27,7 @@ from swarmproof.targets.runtime.process import (
     last_lines,
     log_tail,
 )
+from swarmproof.targets.runtime.readiness import WaitsUntilReady
 
 POLL_S: Final = 0.05
 #: A busy engine takes seconds.
@@ -47,7 +47,7 @@ class RestartPolicy(NamedTuple):
     after_success: bool = False
 
 
-class Container:
+class Container(WaitsUntilReady):
     """`targets.runtime.process.ChildProcess` documents the members of `Node`.
 
     Compose creates it; `adopt` takes it over.
@@ -272,21 +272,14 @@ class Container:
     def expect_end(self, wanted: bool = True) -> None:
         self._end_is_wanted = wanted
 
-    def wait_until[Result](
-        self, probe: Callable[[], Result | None], timeout_s: float, what: str, key: str = ""
-    ) -> Result:
-        deadline = time.monotonic() + timeout_s
-        while not self.has_ended:
-            if result := probe():
-                return result
-            if time.monotonic() > deadline:
-                raise TargetNotReady(self.with_log(describe_timeout(self.name, what, timeout_s, key)))
-            time.sleep(POLL_S)
-        raise TargetNotStarted(self.with_log(f"{self.name} did not start: it {self.describe_end()}"))
+    def _start_failure(self) -> TargetNotStarted:
+        return TargetNotStarted(self.with_log(f"{self.name} did not start: it {self.describe_end()}"))
 
-    def wait_for_line(self, pattern: re.Pattern[str], timeout_s: float, key: str = "") -> re.Match[str]:
-        what = f"write a line like {pattern.pattern!r} to its log"
-        return self.wait_until(lambda: pattern.search(log_tail(self.log_path, self.log_offset)), timeout_s, what, key)
+    def _explain_timeout(self, message: str, last_result: object) -> str:
+        return self.with_log(message)
+
+    def _log_reader(self) -> Callable[[], str]:
+        return lambda: log_tail(self.log_path, self.log_offset)
 
     def wait_for_exit(self, timeout_s: float | None = None) -> bool:
         return not self.starts or self._exited.wait(timeout_s)

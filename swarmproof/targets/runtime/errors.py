@@ -16,10 +16,5 @@ class TargetNotReady(TargetError):
     """The process runs and does not answer."""
 
 
-def describe_timeout(name: str, what: str, timeout_s: float, key: str) -> str:
-    """`key` is the one of the plan that sets this time, or ""."""
-    return f"{name} did not {what} within {timeout_s:g} s" + (f" (its {key})" if key else "")
-
-
 class NoSuchTarget(TargetError):
     """A fault or a command names something that does not exist here."""

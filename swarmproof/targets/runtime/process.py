@@ -2,7 +2,6 @@
 
 import contextlib
 import os
-import re
 import shutil
 import signal
 import threading
@@ -20,20 +19,19 @@ from swarmproof.core.redaction.logs import (
 )
 from swarmproof.core.stack_traces import SEARCHED_LINES, ending
 from swarmproof.targets.runtime.ending import is_hangup_ignored
-from swarmproof.targets.runtime.errors import TargetNotReady, TargetNotStarted, describe_timeout
+from swarmproof.targets.runtime.errors import TargetNotStarted
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.runtime.inspection import delivery_of, family_of, kill_descendant, listening_addresses
 from swarmproof.targets.runtime.launcher import RESET_HANGUP_VARIABLE
 from swarmproof.targets.runtime.memory import OUT_OF_MEMORY
 from swarmproof.targets.runtime.node import Child, Delivery, FailedProbe, Node, NodeSpec, Usage
 from swarmproof.targets.runtime.node import State as State  # noqa: PLC0414
+from swarmproof.targets.runtime.readiness import WaitsUntilReady
 from swarmproof.targets.runtime.tree import ProcessTree
 
 # How long a child may take between SIGTERM and its end before SIGKILL. The reference servers drain for up to 2 s.
 STOP_WITHIN_S = 5.0
 KILL_WITHIN_S = 5.0
-# Between two looks at a log or two probes. Death is waited for meanwhile, so this delays only readiness.
-LOOK_AGAIN_S = 0.01
 TAIL_LINES = 5
 # A program that cannot start often prints the reason first, and then its usage or a stack trace.
 _HEAD_LINES = 8
@@ -100,13 +98,15 @@ class LocalRuntime:
         return ChildProcess(**spec._asdict(), guard=self._guard, within=self._within)
 
 
-class ChildProcess:
+class ChildProcess(WaitsUntilReady):
     """A command and its process. It can be started again after it ended, under the same name and into the same log.
 
     `directory` gets the file `log` (stdout and stderr). `on_death(child, sentence)` is called from a thread of its
     own when the process ends and nobody asked it to. `user`: whose process it becomes when we are root; the log stays
     ours. `leaves`: what it has started stays when it ends by itself.
     """
+
+    _probe_every_s = 0.01
 
     def __init__(
         self,
@@ -245,44 +245,34 @@ class ChildProcess:
                 self._guard.release(tree)
                 raise TargetNotStarted(f"cannot start {self.name}: {OUT_OF_MEMORY}") from error
 
-    def wait_until[Result](
-        self, probe: Callable[[], Result | None], timeout_s: float, what: str, key: str = ""
-    ) -> Result:
-        """Call `probe` until it gives something true. Errors: TargetNotStarted on death, TargetNotReady on timeout.
+    @property
+    def has_ended(self) -> bool:
+        return self._exited.is_set()
 
-        `what` completes the sentence "NAME did not ... within 10 s", and `key` is the plan's name for that time.
-        """
-        deadline = time.monotonic() + timeout_s
-        while True:
-            if self._exited.is_set():
-                error = TargetNotStarted(self._sentence_about_end("did not start"))
-                error.dead_node = self.name
-                raise error
-            result = probe()
-            if result:
-                return result
-            if time.monotonic() > deadline:
-                log = describe_ending(self, 1)
-                attempt = f"{_describe_attempt(result)}; " if isinstance(result, FailedProbe) else ""
-                if attempt and (addresses := listening_addresses(self.pids())):
-                    attempt += f"it listens on {', '.join(addresses)}; "
-                raise TargetNotReady(f"{describe_timeout(self.name, what, timeout_s, key)}; {attempt}{log}")
-            self._exited.wait(LOOK_AGAIN_S)
+    def _start_failure(self) -> TargetNotStarted:
+        error = TargetNotStarted(self._sentence_about_end("did not start"))
+        error.dead_node = self.name
+        return error
 
-    def wait_for_line(self, pattern: re.Pattern[str], timeout_s: float, key: str = "") -> re.Match[str]:
-        """The first match of `pattern` in what this start wrote to its log. Errors as `wait_until`."""
+    def _explain_timeout(self, message: str, last_result: object) -> str:
+        attempt = f"{_describe_attempt(last_result)}; " if isinstance(last_result, FailedProbe) else ""
+        if attempt and (addresses := listening_addresses(self.pids())):
+            attempt += f"it listens on {', '.join(addresses)}; "
+        return f"{message}; {attempt}{describe_ending(self, 1)}"
+
+    def _log_reader(self) -> Callable[[], str]:
         offset, window = self._log_offset_bytes, b""
 
-        def search() -> re.Match[str] | None:
+        def read() -> str:
             nonlocal offset, window
             with contextlib.suppress(OSError), self.log_path.open("rb") as log:
                 log.seek(offset)
                 # Overlap the previous read, from the start of a line: a match may span both.
                 kept = window if len(window) <= TAIL_BYTES else window[-TAIL_BYTES:].split(b"\n", 1)[-1]
                 window, offset = kept + log.read(SCAN_BYTES), log.tell()
-            return pattern.search(window.decode("utf-8", "replace"))
+            return window.decode("utf-8", "replace")
 
-        return self.wait_until(search, timeout_s, f"write a line like {pattern.pattern!r} to its log", key)
+        return read
 
     def wait_for_exit(self, timeout_s: float | None = None) -> bool:
         """Wait for the end of the process; whether it has ended."""

@@ -1,6 +1,5 @@
 """The server of an agent as a `Node`. Its state is what the agent reports."""
 
-import re
 import threading
 import time
 from collections.abc import Callable, Sequence
@@ -12,7 +11,7 @@ from typing import IO, Any, Final
 from swarmproof.records.run.resources import CpuDemand
 from swarmproof.targets.runtime.agent.folder import AgentFolder, read_secret
 from swarmproof.targets.runtime.control import ControlError, Reply, ask
-from swarmproof.targets.runtime.errors import TargetError, TargetNotReady, TargetNotStarted, describe_timeout
+from swarmproof.targets.runtime.errors import TargetError, TargetNotStarted
 from swarmproof.targets.runtime.node import Child, Delivery, Node, State, Usage
 from swarmproof.targets.runtime.process import (
     KILL_WITHIN_S,
@@ -23,6 +22,7 @@ from swarmproof.targets.runtime.process import (
     last_lines,
     log_tail,
 )
+from swarmproof.targets.runtime.readiness import WaitsUntilReady
 
 _POLL_S: Final = 0.05
 #: A `start` may first have to stop the server.
@@ -36,7 +36,7 @@ _RESTART_AFTER_S: Final = 0.5
 _GONE: Final = (ConnectionError, FileNotFoundError, ValueError)
 
 
-class AgentNode:
+class AgentNode(WaitsUntilReady):
     """`targets.runtime.process.ChildProcess` documents the members of `Node`. Call `attach` first, and `release` last.
 
     As under a container's restart policy, a server that ends without a signal of ours is started again.
@@ -174,23 +174,18 @@ class AgentNode:
     def expect_end(self, wanted: bool = True) -> None:
         self._end_is_wanted, self._should_run = wanted, not wanted
 
-    def wait_until[Result](
-        self, probe: Callable[[], Result | None], timeout_s: float, what: str, key: str = ""
-    ) -> Result:
-        deadline = time.monotonic() + timeout_s
-        while self.pid is not None:
-            if result := probe():
-                return result
-            if time.monotonic() > deadline:
-                raise TargetNotReady(self._with_log(describe_timeout(self.name, what, timeout_s, key)))
-            time.sleep(_POLL_S)
-        raise TargetNotStarted(self._with_log(f"{self.name} did not start: it {self.describe_end()}"))
+    @property
+    def has_ended(self) -> bool:
+        return self.pid is None
 
-    def wait_for_line(self, pattern: re.Pattern[str], timeout_s: float, key: str = "") -> re.Match[str]:
-        what = f"write a line like {pattern.pattern!r} to its log"
-        return self.wait_until(
-            lambda: pattern.search(log_tail(self.log_path, self._log_offset_bytes)), timeout_s, what, key
-        )
+    def _start_failure(self) -> TargetNotStarted:
+        return TargetNotStarted(self._with_log(f"{self.name} did not start: it {self.describe_end()}"))
+
+    def _explain_timeout(self, message: str, last_result: object) -> str:
+        return self._with_log(message)
+
+    def _log_reader(self) -> Callable[[], str]:
+        return lambda: log_tail(self.log_path, self._log_offset_bytes)
 
     def wait_for_exit(self, timeout_s: float | None = None) -> bool:
         return self.pid is None or self._exited.wait(timeout_s)
