@@ -43,7 +43,11 @@ def is_unusual(evidence: Evidence, info: RunInfo, diversion: Diversion, *, is_na
 
 def turned_away(store: LatencyStore, unusual: Collection[Diversion]) -> set[Diversion]:
     """Return those of the `unusual` redirects for which the run shows a sign that the user was turned away."""
-    pages, reached = _pages_by_route(unusual), reached_routes(store, unusual)
+    return _with_sign(store, unusual, reached_routes(store, unusual))
+
+
+def _with_sign(store: LatencyStore, unusual: Collection[Diversion], reached: Collection[str]) -> set[Diversion]:
+    pages = _pages_by_route(unusual)
     ends = {(_without_query(one.operation), one.page) for one in unusual if one.operation.startswith("GET ")}
     reads = Counter(page for _, page in ends if _is_one_page(page))
     forms, replacing = _start_routes(store.evidence.load.classes.values()), _replacing(store.evidence, unusual)
@@ -65,11 +69,12 @@ def sent_to_login(store: LatencyStore, info: RunInfo) -> set[tuple[str, str]]:
     must also have been turned away, or have reached no other page. Tasks that sign in themselves test the login.
     """
     unusual, classes = _unusual_counts(store.evidence, info), store.evidence.load.classes
-    forms, with_sign, ends = _start_routes(classes.values()), turned_away(store, unusual), Counter[tuple[str, str]]()
+    forms, reached, ends = _start_routes(classes.values()), reached_routes(store, unusual), Counter[tuple[str, str]]()
     successes = {name: _successes_after_start(account) for name, account in classes.items()}
     for diversion, count in unusual.items():
         ends[diversion.user_class, diversion.page] += count
-    passed = _passed_by_forms(store, unusual)
+    with_sign = _with_sign(store, unusual, reached)
+    passed = _passed_by_forms(store.evidence, [one for one in unusual if route_of(one.operation) not in reached])
 
     def is_login(one: Diversion) -> bool:
         later = successes.get(one.user_class, Counter())
@@ -86,13 +91,13 @@ def _unusual_counts(evidence: Evidence, info: RunInfo) -> dict[Diversion, int]:
     return {one: total_of(seconds) for one, seconds in recorded if is_unusual(evidence, info, one)}
 
 
-def _passed_by_forms(store: LatencyStore, unusual: Collection[Diversion]) -> set[tuple[str, str]]:
+def _passed_by_forms(evidence: Evidence, unreached: Collection[Diversion]) -> set[tuple[str, str]]:
     """Return the classes and pages that stood before a route which only a form of the tasks reached."""
-    forms = (one for one in store.evidence.diverted_samples.seconds if one.kind is RedirectKind.AFTER_FORM)
+    forms = (one for one in evidence.diverted_samples.seconds if one.kind is RedirectKind.AFTER_FORM)
     results = {(one.user_class, _without_query(f"GET {one.page}")) for one in forms if one.is_in_task}
-    behind = [one for one in unusual if (one.user_class, _without_query(one.operation)) in results]
-    reached = reached_routes(store, behind)
-    return {(one.user_class, one.page) for one in behind if route_of(one.operation) not in reached}
+    return {
+        (one.user_class, one.page) for one in unreached if (one.user_class, _without_query(one.operation)) in results
+    }
 
 
 def _successes_after_start(account: ClassAccount) -> Counter[str]:

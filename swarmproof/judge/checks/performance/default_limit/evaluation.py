@@ -91,7 +91,9 @@ def evaluate_default(case: Case, declared: Iterable[Limit]) -> Result | None:
     if case.latency is None:
         return None
     store, sources = case.latency.measured(), uncovered_requests(case, case.latency, filter(_replaces_it, declared))
-    overall = _judged(case, store, "", sources, int(_is_only_a_part(store, sources)))
+    overall = _judged(case, store, "", sources, 0)
+    if overall.counts.is_too_many(0) and _holds_for_whole_run(store, sources):  # so they are tested as one part of it
+        overall = _judged(case, store, "", sources, 1)
     if not (overall.counts.requests or overall.why):
         return None
     troubled = {name for _, name in sources if _had_trouble(store, name)}
@@ -105,10 +107,8 @@ def evaluate_default(case: Case, declared: Iterable[Limit]) -> Result | None:
     return Result(overall.counts.share, True, Message(f"{text}; a threshold on fail_ratio replaces it"))
 
 
-def _is_only_a_part(store: LatencyStore, sources: Mapping[Source, Uncovered]) -> bool:
-    """Whether the share is too high only without the requests around the faults."""
-    if not _total([*map(_counts_of, _samples_of(store, sources))], sources).is_too_many(0):
-        return False
+def _holds_for_whole_run(store: LatencyStore, sources: Mapping[Source, Uncovered]) -> bool:
+    """Whether the limit holds with the requests around the faults."""
     (samples,) = _samples_of(store, dict.fromkeys(sources, Uncovered((all_seconds(store),), {})))
     return _LIMIT.holds(_counts_of(samples).share)
 
