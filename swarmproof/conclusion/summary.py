@@ -16,7 +16,6 @@ from swarmproof.report.causes.slowest import example_text
 from swarmproof.report.causes.split import split_lines, split_text
 from swarmproof.report.contents import Contents
 from swarmproof.report.failures import failures_of
-from swarmproof.report.reading import add_causes
 from swarmproof.report.terminal import printable
 from swarmproof.report.text.closing import load_test_lines, overload_remarks
 from swarmproof.report.text.lines import failed_lines, labelled, load_lines, reply_lines
@@ -41,7 +40,7 @@ def _short_lines(run: RunDirectory, store: LatencyStore, records: str) -> list[s
     contents = Contents(run, read_run_info(run).to_json(), latency=store, violations=read_violations(run)[0])
     contents.failure_examples = read_examples(run)
     contents.warnings = list(store.metrics.notes(store.span(), contents.start_ns))
-    return [text for _, text in load_test_lines(add_causes(contents), records)]
+    return [text for _, text in load_test_lines(contents, records)]
 
 
 def _details(run: RunDirectory, store: LatencyStore, records: str) -> list[str]:
@@ -54,6 +53,5 @@ def _details(run: RunDirectory, store: LatencyStore, records: str) -> list[str]:
     lines += [labelled("split", text) for text in [split_text(run)] if text]
     lines += [labelled("breaker", text) for text in breaker_lines(read_breakers(run), load.start_ns)]
     lines += [text for _, text in load_lines(load.to_json()) + reply_lines(read_violations(run)[0])]
-    contents = add_causes(Contents(run, info.to_json(), latency=store))
-    lines += [labelled(*remark) for remark in overload_remarks(contents)]
+    lines += [labelled(*remark) for remark in overload_remarks(Contents(run, info.to_json(), latency=store))]
     return [*lines, labelled("records", records)]

@@ -37,10 +37,11 @@ from swarmproof.records.run_directory import (
 )
 from swarmproof.records.storage.replacing import EARLIER, replacing, set_aside
 from swarmproof.records.storage.salvage import SalvagedRun
+from swarmproof.report.causes.search import causes_of
 from swarmproof.report.contents import Contents
 from swarmproof.report.junit import render_junit, write_junit
 from swarmproof.report.pages.html import write_html
-from swarmproof.report.reading import add_causes, read_figures
+from swarmproof.report.reading import read_figures
 from swarmproof.report.result import Result
 from swarmproof.report.text.console import print_report
 from swarmproof.report.text.printer import Printer
@@ -122,7 +123,8 @@ def judge_and_publish(
     contents.problems = problems
     if verdict is None:
         contents.verdict = {}
-    if add_causes(contents).has_own_error:
+    causes_of(contents)
+    if contents.has_own_error:
         _store(run, verdict, problems)
     if failed := _write_reports(contents) or _write_summary(contents, markdown):
         problems += failed

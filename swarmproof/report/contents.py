@@ -3,7 +3,7 @@
 import os
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from swarmproof.core.labels import labels_text
 from swarmproof.core.redaction import redact_data
@@ -50,6 +50,15 @@ BROKEN: Final = (
 _EVIDENCE: Final = ("invalid_keys", "unknown_keys", "losses")
 
 
+class Causes(NamedTuple):
+    """What may explain a run's response times."""
+
+    #: The overload at the highest load, if the response times show one.
+    overload: ShownOverload
+    #: Where requests waited, if that can explain a failure.
+    waiting: WaitingPlace | None
+
+
 @dataclass(slots=True, eq=False)
 class Contents:
     """What there is of a run. ``notes`` are sentences about what there is not."""
@@ -82,10 +91,8 @@ class Contents:
     failure_examples: list[Example] = field(default_factory=list, init=False)
     #: None for a run that has recorded none.
     hops: HopRecord | None = field(default=None, init=False)
-    #: The overload at the highest load, if the response times show one.
-    overload: ShownOverload = field(default_factory=ShownOverload, init=False)
-    #: Where requests waited, if that can explain a failure.
-    waiting: WaitingPlace | None = field(default=None, init=False)
+    #: Kept by `causes_of`, through which the outputs read it.
+    causes: Causes | None = field(default=None, init=False)
     #: Where the run's results are: its directory, and that of any drafts that are about to join them.
     result_folders: list[RunDirectory] = field(default_factory=list)
     _result: tuple[str, Result] | None = field(default=None, init=False)

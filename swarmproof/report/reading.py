@@ -8,7 +8,6 @@ from collections import Counter
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final
 
-from swarmproof.core.exit_codes import EXIT_VALID
 from swarmproof.core.listing import name_some
 from swarmproof.core.portable import system
 from swarmproof.core.redaction import redact_data
@@ -25,7 +24,6 @@ from swarmproof.records.measurements.latency import FAILED, LatencyStore
 from swarmproof.records.measurements.latency.loader import LatencyLoader
 from swarmproof.records.measurements.violations import Violation, read_violations
 from swarmproof.records.run.faults import read_faults_and_spikes
-from swarmproof.records.run.internal_errors import bug_text
 from swarmproof.records.run.leadership import read_leaders
 from swarmproof.records.run.observations import Observation, read_observations
 from swarmproof.records.run.phases import TERMINATED, WARM_UP, phases_between
@@ -45,12 +43,10 @@ from swarmproof.records.run_directory import (
 )
 from swarmproof.records.storage.formats import check_run_formats
 from swarmproof.records.storage.salvage import SalvagedRun
+from swarmproof.report.causes.search import causes_of
 from swarmproof.report.contents import BROKEN, Contents, redacted
 from swarmproof.report.json_values import mapping
 from swarmproof.report.numbers import count
-from swarmproof.report.overload.detection import overload_at_peak
-from swarmproof.report.overload.wording import ShownOverload, describe_overload
-from swarmproof.report.topics.waiting import waiting_of
 lazy from swarmproof.judge.case import Case
 lazy from swarmproof.judge.judging import verdict_of
 lazy from swarmproof.judge.outages.costs import summary_of
@@ -70,22 +66,9 @@ def read_contents(
     loader: LatencyLoader | None = None,
     amended: Recheck | None = None,
 ) -> Contents:
-    """Read all that a result shows: `read_figures`, and then `add_causes`."""
-    return add_causes(read_figures(run, verdict, loader=loader, amended=amended))
-
-
-def add_causes(contents: Contents) -> Contents:
-    """Find the overload and where requests waited. An error in that changes the result, so do it before any output."""
-    contents.overload = ShownOverload()
-    try:
-        whole = contents.with_warm_up or contents.latency.whole_run
-        if found := overload_at_peak(whole, contents.info.load, contents.faults):
-            contents.overload = describe_overload(found, contents.info, contents.stored)
-    except Exception as error:  # the verdict must still be shown
-        contents.add_own_error(bug_text(error, "the overload check"))
-    contents.waiting = waiting = waiting_of(contents)
-    if waiting and waiting.problem and contents.result.exit_code == EXIT_VALID:
-        contents.add_own_error(waiting.problem)
+    """Read all that a result shows: `read_figures`, and then `causes_of`."""
+    contents = read_figures(run, verdict, loader=loader, amended=amended)
+    causes_of(contents)
     return contents
 
 

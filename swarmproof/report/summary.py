@@ -42,6 +42,7 @@ from swarmproof.records.run.observations import DAMAGED_RECORDS
 from swarmproof.records.run.phases import DEADLINE, FAULTS
 from swarmproof.report.advice.next_steps import completed, steps_of, with_overload
 from swarmproof.report.advice.suggestions import suggestion
+from swarmproof.report.causes.search import causes_of
 from swarmproof.report.causes.slowest import limit_example_text
 from swarmproof.report.causes.split import split_text
 from swarmproof.report.contents import Contents
@@ -143,6 +144,7 @@ class Summary:
 
 def summary_of(contents: Contents, details: str = WITH_OPTION) -> Summary:
     """Word the result of a run. A history file has only `contents.verdict`. `details` points to what is left out."""
+    causes_of(contents)
     result = contents.result
     if result.decision is None:
         return _without_verdict(contents, result, details)
@@ -189,9 +191,9 @@ class _Writer:
         advice = steps_of(decision, self._contents) or [suggestion(self._contents, decision)]
         steps = tuple(map(redact, completed(with_overload(advice, self._contents), self._contents, details)))
         remarks = tuple(remarks_of(self._contents, result, untold, details))
-        waiting = self._contents.waiting
+        overload, waiting = causes_of(self._contents)
         where = (redact(waiting_text(waiting)), waiting.service, waiting.place) if waiting else ("", "", "")
-        causes = limit_example_text(self._contents), split_text(self._contents.run), self._contents.overload.text
+        causes = limit_example_text(self._contents), split_text(self._contents.run), overload.text
         return Summary(result.shown_headline, result.colour, redact(reason), rows, steps, remarks, *where, *causes)
 
     def _state(self, finding: Finding) -> str:

@@ -48,7 +48,6 @@ from swarmproof.report.failures import Failure, failures_from
 from swarmproof.report.json_values import mapping, objects
 from swarmproof.report.numbers import some
 from swarmproof.report.pages.locust_tables import outages_by_fault
-from swarmproof.report.reading import add_causes
 from swarmproof.report.stored_verdict import StoredVerdict
 from swarmproof.report.topics.table import names_with_total
 from swarmproof.report.topics.waiting import load_period
@@ -352,7 +351,7 @@ class LiveRun:
             contents.hops = self._files.read(run, HOPS_JSONL, read_hops)
         contents.failure_examples = self.examples()
         contents.violations = dict(self.violations()[0])
-        return summary.summary_of(add_causes(contents), FURTHER_DOWN)
+        return summary.summary_of(contents, FURTHER_DOWN)
 
     def _contents(self, run: RunDirectory) -> Contents:
         """Use the histograms in memory: reading those of a long run again would block this process."""

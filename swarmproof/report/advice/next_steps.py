@@ -19,6 +19,7 @@ from swarmproof.records.derived.reach import Server
 from swarmproof.records.run.invocation import Way
 from swarmproof.report.advice.suggestions import NOTHING_TO_FIX
 from swarmproof.report.causes.overload import explained_steps
+from swarmproof.report.causes.search import causes_of
 from swarmproof.report.causes.slowest import with_slowest
 from swarmproof.report.contents import Contents
 from swarmproof.report.hops.advice import advice_for
@@ -78,7 +79,7 @@ def with_overload(steps: Sequence[str], contents: Contents) -> list[str]:
 
     A step stays if the line `waiting` turns it into advice about a service.
     """
-    if not (advice := contents.overload.advice) or (decision := contents.result.decision) is None:
+    if not (advice := causes_of(contents).overload.advice) or (decision := contents.result.decision) is None:
         return list(steps)
     advised, for_service = _advised(decision, contents)
     replaced = explained_steps(contents, decision) - ({advised} if for_service else set())
@@ -88,7 +89,7 @@ def with_overload(steps: Sequence[str], contents: Contents) -> list[str]:
 
 def _advised(decision: Decision, contents: Contents) -> tuple[str, str]:
     """Return the step of the problem that the line `waiting` is about, and the advice that follows from that line."""
-    if (waiting := contents.waiting) is None:
+    if (waiting := causes_of(contents).waiting) is None:
         return "", ""
     steps = [finding.next_step for finding in waiting.findings]
     return next((step for step in decision.next_steps if step in steps), ""), advice_for(waiting)
@@ -199,7 +200,8 @@ def _concerned(findings: Sequence[Finding], servers: Sequence[Server], contents:
 
 def _members_with_waits(findings: Sequence[Finding], contents: Contents) -> set[str]:
     """Return the processes of the service that the `waiting` line names, if it is about one of these findings."""
-    if not any(finding.question in (RECOVERY, LIMITS) for finding in findings) or not (waiting := contents.waiting):
+    waiting = causes_of(contents).waiting
+    if not (waiting and any(finding.question in (RECOVERY, LIMITS) for finding in findings)):
         return set()
     targets = (target for target in contents.info.targets if target.name == waiting.service)
     return {member.name for target in targets for member in target.members}

@@ -14,6 +14,7 @@ from swarmproof.judge.questions import DATA, FAILING, INVALID, MISSED, NOTED, RE
 from swarmproof.judge.verdict import NOTHING_CLAIMED
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.report.causes.overload import explained_steps
+from swarmproof.report.causes.search import causes_of
 from swarmproof.report.contents import Contents
 from swarmproof.report.failures import MOST_ROWS, request_failures
 from swarmproof.report.hops.advice import advice_for
@@ -78,13 +79,14 @@ def _reason_of(finding: Finding, verdict: StoredVerdict) -> str:
 
 def answer_lines(contents: Contents) -> list[Line]:
     """Return the verdict, the five answers and the next steps."""
+    overload, waiting = causes_of(contents)
     result, stored = contents.result, contents.stored
     lines = [("verdict", f"{result.shown_headline}   {main_reason(result, stored)}")]
     if stored.amendments.marks or stored.amendments.tolerate or stored.amendments.thresholds:
         lines.append(("note", "this is the result with later marks or other options, and not the stored one"))
-    if overload := contents.overload.text:
-        lines.append(("overload", overload))
-    if waiting := contents.waiting:
+    if overload.text:
+        lines.append(("overload", overload.text))
+    if waiting:
         lines.append(("waiting", public(waiting_text(waiting))))
     lines += [(label, public(text)) for label, text in _answers(contents)]
     lines += [("repair", contents.loss_file)] * bool(contents.loss_file)
@@ -92,7 +94,7 @@ def answer_lines(contents: Contents) -> list[Line]:
     lines += _first([("limit", limit_text(limit)) for limit in limits])
     lines += [("limit", ABORTED)] * bool(stored.check(THRESHOLDS).limits.aborted)
     if result.decision:
-        steps = [waiting_advice(contents), contents.overload.advice]
+        steps = [waiting_advice(contents), overload.advice]
         explained = explained_steps(contents, result.decision)
         steps += [Problem.of(found).next_step for found in result.decision.problems if found.next_step not in explained]
         lines += [("next", public(step)) for step in dict.fromkeys(steps) if step]
@@ -101,7 +103,7 @@ def answer_lines(contents: Contents) -> list[Line]:
 
 def waiting_advice(contents: Contents) -> str:
     """Return what to do about the service at which requests waited; "" if there is none."""
-    return advice_for(waiting) if (waiting := contents.waiting) else ""
+    return advice_for(waiting) if (waiting := causes_of(contents).waiting) else ""
 
 
 def _answers(contents: Contents) -> Iterator[Line]:

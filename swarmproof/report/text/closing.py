@@ -10,6 +10,7 @@ from swarmproof.judge.answers import Value
 from swarmproof.judge.kinds.spelling import QUOTED
 from swarmproof.records.run_directory import ORIGINALS_PREFIX
 from swarmproof.report.advice.next_steps import completed
+from swarmproof.report.causes.search import causes_of
 from swarmproof.report.causes.split import split_text
 from swarmproof.report.contents import Contents
 from swarmproof.report.names import with_short_names
@@ -68,10 +69,11 @@ def load_test_lines(contents: Contents, records: str) -> list[Line]:
 
 def overload_remarks(contents: Contents) -> list[Remark]:
     """Return the line `overload` and its next step, for a test without a verdict."""
-    if not (text := contents.overload.text):
+    overload = causes_of(contents).overload
+    if not overload.text:
         return [Remark("error", problem) for problem in contents.problems]
-    (step,) = completed([contents.overload.advice], contents)
-    return [Remark("overload", text), Remark("next", redact(step))]
+    (step,) = completed([overload.advice], contents)
+    return [Remark("overload", overload.text), Remark("next", redact(step))]
 
 
 def _remark_lines(remarks: Sequence[Remark]) -> list[Line]:

@@ -13,13 +13,13 @@ from swarmproof.records.hops import HopRow
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.resources import CpuDemand, Reading, Sample, append_samples
 from swarmproof.records.store_activity import DISK, LOCK, RUNNING, WAL, StoreActivity
+from swarmproof.report.causes.search import causes_of
 from swarmproof.report.hops.advice import advice_for
 from swarmproof.report.hops.instances import UnevenService
 from swarmproof.report.hops.state import CpuLimitKind, CpuUse, active_queries, cpu_near_limit
 from swarmproof.report.hops.waiting import MultipliedCalls, OnwardCalls, TracingObstacle, WaitingPlace
 from swarmproof.report.junit import render_junit
 from swarmproof.report.markdown import run_markdown
-from swarmproof.report.reading import add_causes
 from swarmproof.report.summary import summary_of
 from swarmproof.report.topics.waiting import waiting_of, waiting_text
 from tests.report.cases.summaries import killed
@@ -112,7 +112,7 @@ def test_the_advice_replaces_the_log_and_keeps_how_to_decide(tmp_path, kind, eff
     contents.hops = record_of({"load>app": calls(20, 0.01)}, *[{"load>app": QUEUED}] * 2)
     slow = Finding.of(kind, effect, "slow", "see in the server's log why; run longer")
     contents.use_verdict(Verdict([as_check(Assessment("liveness", [slow]))]))
-    step = f"{advice_for(add_causes(contents).waiting)}; run longer"
+    step = f"{advice_for(causes_of(contents).waiting)}; run longer"
     assert "workers" in step
     assert summary_of(contents).next_steps == (step,)
     for text in render_junit(contents), run_markdown(contents):
@@ -125,7 +125,8 @@ def test_a_missed_limit_gets_the_cpu_of_the_stored_samples(tmp_path):
     contents.facts["targets"] = [{"name": "app", "members": [{"name": "app"}]}]
     before, readings = summary_of(contents), {"app": Reading(1.3, demand=ONE_THREAD)}
     append_samples(contents.run, [Sample(row.begin_ns, row.end_ns, readings) for row in contents.hops.rows])
-    after = summary_of(add_causes(contents))
+    contents.causes = None
+    after = summary_of(contents)
     assert ("130%" in before.waiting, "130%" in after.waiting) == (False, True)
     assert after.next_steps == (*before.next_steps, advice_for(waiting_of(contents)))
 
@@ -134,7 +135,8 @@ def test_the_advice_is_for_the_first_of_several_missed_limits(tmp_path):
     contents = contents_of(tmp_path, {"p95": "< 500ms", "p50": "< 400ms"}, hops=["load>app"])
     for row in contents.hops.rows:
         row.hops[hop("load>app")] = QUEUED
-    assert summary_of(add_causes(contents)).next_steps == (advice_for(waiting_of(contents)),)
+    contents.causes = None
+    assert summary_of(contents).next_steps == (advice_for(waiting_of(contents)),)
 
 
 @pytest.mark.parametrize(("kind", "is_advised"), [("pause", False), ("spike", True)])

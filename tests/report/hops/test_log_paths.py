@@ -8,7 +8,6 @@ from swarmproof.judge.kinds import LASTING_SLOWDOWN
 from swarmproof.judge.public_check import as_check
 from swarmproof.judge.verdict import INVALID, Verdict
 from swarmproof.report.advice.next_steps import completed
-from swarmproof.report.reading import add_causes
 from tests.report.cases.summaries import killed
 from tests.report.hops.sketches import calls, record_of
 
@@ -34,4 +33,4 @@ def test_only_a_step_about_the_waiting_leads_to_that_service(tmp_path, hops, kin
         (tmp_path / "nodes" / name / "log").write_text("started")
     findings = [Finding.of(LASTING_SLOWDOWN, INVALID, "slow", "wait"), Finding.of(kind, INVALID, "bad", STEP)]
     contents.use_verdict(Verdict([as_check(Assessment("liveness", findings))]))
-    assert completed([STEP], add_causes(contents)) == [f"see in {tmp_path}/nodes/{folder}/log"]
+    assert completed([STEP], contents) == [f"see in {tmp_path}/nodes/{folder}/log"]

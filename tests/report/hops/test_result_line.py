@@ -6,7 +6,6 @@ from swarmproof.commands.runs import report_runs
 from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.report.conclusion import conclude
 from swarmproof.report.outcome import check_path
-from swarmproof.report.reading import add_causes
 from swarmproof.report.summary import summary_of
 from swarmproof.report.text.printer import Printer
 from swarmproof.report.topics import waiting
@@ -50,7 +49,8 @@ def test_messages_that_expect_no_reply_are_no_waiting_calls(tmp_path, run, has_s
     contents = contents_of(tmp_path, {"p95": "< 500ms"}, hops=["load>app"], **run)
     if has_sends:
         contents.latency.evidence.one_way.add("rpc send")
-    assert bool(summary_of(add_causes(contents)).waiting) == is_shown
+    contents.causes = None
+    assert bool(summary_of(contents).waiting) == is_shown
 
 
 def test_an_error_in_the_search_is_no_pass(tmp_path, monkeypatch, capsys):
@@ -71,6 +71,7 @@ def test_an_error_in_the_search_is_shown_and_changes_no_failure(tmp_path, monkey
     contents = contents_of(tmp_path, {"p95": "< 500ms"})
     before = summary_of(contents)
     monkeypatch.setattr(waiting, "find_waiting", lambda *_: 1 / 0)
-    after = summary_of(add_causes(contents))
+    contents.causes = None
+    after = summary_of(contents)
     assert (after.headline, after.reason, after.rows) == (before.headline, before.reason, before.rows)
     assert ZeroDivisionError.__name__ in after.waiting

@@ -11,6 +11,7 @@ import pytest
 
 from swarmproof.conclusion import summary
 from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.report.causes.search import causes_of
 from swarmproof.report.reading import read_contents
 from tests.support.real_runs import real_run
 
@@ -87,7 +88,7 @@ def loaded(folder, work_s, delay_s, **options):
 )
 def test_one_worker_is_called_overloaded(tmp_path, monkeypatch, options):
     result, url, replies_s = loaded(tmp_path, 0.1, 0, **options)
-    overload = read_contents(result.directory).overload.found
+    overload = causes_of(read_contents(result.directory)).overload.found
     assert overload, result.console
     served = sum(int(at_s) in overload.period for at_s in replies_s)
     assert overload.per_s == pytest.approx(served / len(overload.period), rel=0.2)
@@ -103,5 +104,5 @@ def test_one_worker_is_called_overloaded(tmp_path, monkeypatch, options):
 @pytest.mark.further
 def test_a_fixed_delay_is_no_overload(tmp_path):
     result, _, _ = loaded(tmp_path, 0, 2)
-    assert read_contents(result.directory).overload.found is None
+    assert causes_of(read_contents(result.directory)).overload.found is None
     assert "swarmproof capacity" not in result.console

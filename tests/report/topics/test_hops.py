@@ -11,7 +11,7 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.store_activity import StoreActivity
 from swarmproof.report.pages import html
 from swarmproof.report.pages.hop_map import LiveHopMap, hop_section, map_parts
-from swarmproof.report.reading import add_causes, read_contents
+from swarmproof.report.reading import read_contents
 from swarmproof.report.summary import summary_of
 from swarmproof.report.text.closing import summary_lines
 from swarmproof.report.topics.hops import MAX_HOPS, MAX_POINTS, hop_map, hop_series, why_no_hops
@@ -127,8 +127,8 @@ def with_hops(run, *phases, stores=None):
     begin_ns, end_ns = load_period(contents)
     edges = pairwise(begin_ns + (end_ns - begin_ns) * place // 30 for place in range(-2, 31))
     rows = [replace(row, begin_ns=begin, end_ns=end) for row, (begin, end) in zip(record.rows, edges, strict=True)]
-    contents.hops = replace(record, rows=rows)
-    return add_causes(contents)
+    contents.hops, contents.causes = replace(record, rows=rows), None
+    return contents
 
 
 def test_only_a_run_that_passed_has_it_folded(valid, invalid):

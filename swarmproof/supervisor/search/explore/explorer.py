@@ -12,6 +12,7 @@ from swarmproof.faults.schedule import FaultSpec
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.latency.loader import LatencyLoader
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
+from swarmproof.report.causes.search import causes_of
 from swarmproof.report.reading import read_contents
 from swarmproof.supervisor.plan.errors import PlanError
 from swarmproof.supervisor.search.explore.candidates import (
@@ -236,7 +237,7 @@ class Explorer:
         values = self._base.variant(f"{self._base.name}: {label}", specs, run_time_s, **load)
         trial = series.run(label, values, seed, may_not_start=bool(specs), faults=specs)
         if trial.result is not None and trial.exit_code != EXIT_VALID:
-            trial.waiting = read_contents(RunDirectory(trial.directory)).waiting
+            trial.waiting = causes_of(read_contents(RunDirectory(trial.directory))).waiting
         series.say_verdict(trial)
         experiment.trials.append(trial)
         if len(specs) == 1 and experiment.faults[0].is_trigger:
