@@ -98,5 +98,7 @@ def test_labels_of_metrics_have_no_control_characters_and_no_duplicates(result: 
     run: Any = SimpleNamespace(environment=environment, run=result.run, store=LatencyStore.load(result.run))
     run.health, run.offered, run.lost_workers = GeneratorHealth(), Offered(), set()
     samples = [sample for family in RunCollector(run).collect() for sample in family.samples]
-    assert all(value.isprintable() for sample in samples for value in sample.labels.values())
+    values = {value for sample in samples for value in sample.labels.values()}
+    assert any("[2J" in value for value in values), "the request whose name has an escape code"
+    assert all(value.isprintable() for value in values)
     assert [sample.value for sample in samples if sample.labels.get("error") == OTHER_ERROR] == [2]
