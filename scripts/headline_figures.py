@@ -59,9 +59,9 @@ _FIGURES: Final = (
     Figure(
         "Client cost of a checked request",
         (
-            "Best case: CPU time for a checked 64-byte envelope echo, with `--engine`",
-            "{envelope engine, depth 1;|x floor} times a bare socket's",
-            "{stock Locust, raw socket|x floor} times with a socket in stock Locust",
+            "Best case: CPU time for a checked envelope echo with `--engine`, where a plain gevent socket is 1",
+            "{envelope engine, depth 1;|x floor}",
+            "{stock Locust, raw socket|x floor} with stock Locust",
             "lower",
         ),
     ),
