@@ -265,7 +265,8 @@ def test_links_leave_only_the_limits_on_nothing_else_unknown(run, client, option
 
 @pytest.mark.extended
 def test_the_next_step_accepts_the_redirects(run):
-    step = run("locust.HttpUser", ["fail_ratio < 1%"], is_refused=True).verdict["findings"][0]["next_step"]
+    findings = run("locust.HttpUser", ["fail_ratio < 1%"], is_refused=True).verdict["findings"]
+    (step,) = [finding["next_step"] for finding in findings if finding["kind"] == "thresholds"]
     words = shlex.split(step[step.index("--tolerate") :])
     assert run("locust.HttpUser", DOUBTFUL, *words, is_refused=True).returncode == 0
 
