@@ -101,7 +101,7 @@ class UserService:
         #: The interruption that a new connection has ended, until the user is served again.
         self._reconnected: Interruption | None = None
         self._noticed_s: float | None = None
-        #: The arguments of the latest `note_backlog`, until that stream or connection is replaced or seen to end.
+        #: The arguments of the latest `note_backlog`, until that stream or connection is replaced.
         self._backlog: tuple[str, int, int] | None = None
         self._closed_ns = self._connected_ns = self._failed_ns = self._idle_since_ns = self._counted_s = 0
         #: When a connection was last lost, or closed by the script, and the same for the one before the latest.
@@ -406,7 +406,8 @@ class UserService:
         if not self._closed_ns and at_ns - open_ns >= LONG_NS:
             self.note_activity(at_ns)
             self._extend((_OLD_MESSAGES, route_of(name)), name, open_ns, at_ns, True)
-            self._backlog = None
+            if self._backlog:  # the end may have waited behind it
+                self.note_backlog(name, self._backlog[1], open_ns)
 
     def note_backlog(self, name: str, opened_ns: int, at_ns: int) -> None:
         """The script has taken a message that had waited, from a stream or connection that began at `opened_ns`."""

@@ -246,6 +246,14 @@ def test_old_messages_last_until_a_new_connection(process, user):
     assert (row.kind, row.first_s, row.last_s, row.end_s) == ("old messages", 5, 7, 9)
 
 
+def test_a_backlog_lasts_until_the_end_behind_it_is_seen(process, user):
+    push(user, 2)
+    user.note_backlog(TICK, ns(1), ns(8))
+    user.note_old_message(TICK, ns(9), ns(12))
+    user.close(ns(13))
+    assert [(row.first_s, row.last_s) for row in of_kind("backlog", process.report(13))] == [(1, 9)]
+
+
 @pytest.mark.parametrize("is_replaced", [False, True])
 def test_only_the_backlog_of_the_last_connection_is_recorded(process, user, is_replaced):
     push(user, 2)

@@ -69,7 +69,7 @@ def _fates_by_window(
     for name in requests.latency.operations():
         names[route_of(name)].append(name)
     groups: dict[_Group, list[Interruption]] = defaultdict(list)
-    for row in with_dead_backlogs(requests, impacts):
+    for row in with_dead_backlogs(requests, windows):
         if row.class_name in classes:
             groups[_group_of(row)].append(row)
     fates: dict[FaultWindow, list[Fate]] = {window: [] for window in windows}
