@@ -109,7 +109,7 @@ def test_the_github_workflow_passes_a_faster_version(tmp_path: Path) -> None:
         summary.write_text("")  # each step gets an empty file
         variables = {"GITHUB_STEP_SUMMARY": str(summary), **step.get("env", {})}
         runner.run(step["run"], variables, code=None if step.get("continue-on-error") else 0)
-    assert "| operation | metric |" in summary.read_text("utf-8")
+    assert "| request | figure |" in summary.read_text("utf-8")
 
 
 @pytest.mark.extended

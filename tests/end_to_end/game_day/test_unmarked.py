@@ -13,7 +13,7 @@ from tests.end_to_end.game_day.failover import EXPECTED, code_of_export, fail_ov
 @pytest.mark.parametrize(
     ("mode", "way", "code", "holds"),
     [
-        ("healthy", {}, 0, True),
+        ("healthy", {}, 4, True),  # without a mark, its failures miss the default limit
         ("slow", {"workers": 2}, 4, False),
         ("slow", {"command": "locust"}, 4, False),
         ("lossy", {}, 1, True),
