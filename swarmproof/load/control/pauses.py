@@ -12,6 +12,7 @@ import gc
 import inspect
 import itertools
 
+from swarmproof.load.tracking.internal_errors import internal_errors
 from swarmproof.records.measurements.latency_recorder import warm_up
 
 _earlier_tests = itertools.count()
@@ -20,7 +21,10 @@ _earlier_tests = itertools.count()
 def prepare_worker() -> None:
     """Do the slow part before a worker reports ready. On a busy machine it would block the heartbeat for seconds."""
     inspect.stack()
-    warm_up()
+    try:
+        warm_up()
+    except Exception as error:  # the master would wait without end for a worker that dies before it connects
+        internal_errors.add_and_log(error)
 
 
 def take_pauses_now() -> None:
