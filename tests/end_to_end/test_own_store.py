@@ -63,7 +63,7 @@ def test_one_that_loses_acknowledged_writes_is_invalid(tmp_path: Path) -> None:
 @pytest.mark.extended
 def test_writes_that_raise_after_they_were_applied_are_unknown(tmp_path: Path) -> None:
     with serving(Node(raises=20)) as host:
-        code, output = run(host, tmp_path)
+        code, output = run(host, tmp_path, "--threshold=unknown_ratio < 10%")
     assert code == 0, output
     writes = [one for one in read_operations(latest(tmp_path)) if one.op in ("put", "append", "delete")]
     outcomes = Counter(operation.status for operation in writes)
