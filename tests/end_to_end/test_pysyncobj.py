@@ -29,7 +29,7 @@ at = "4s"
 every = "4s"
 restart_after = "0.5s"
 """
-# Whether a kill hits the moment is chance; docs/findings.md has the figures.
+# Whether a kill hits the moment is chance; see docs/findings.md.
 ATTEMPTS = 6
 RUN_TIME_S = 30
 
