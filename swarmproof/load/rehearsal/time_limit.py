@@ -4,8 +4,9 @@ import contextlib
 import sys
 import time
 from collections.abc import Callable, Iterator
+from functools import cached_property
 from traceback import walk_stack
-from types import FrameType
+from types import CodeType, FrameType
 from typing import Any, Final
 
 import gevent
@@ -17,6 +18,8 @@ from swarmproof.load.script.script_exceptions import is_users
 _POLL_S: Final = 0.1
 #: The time for a stopped step's `finally` blocks.
 _GRACE_S: Final = 0.5
+#: Those of `sys.monitoring`. The lowest are meant for debuggers, coverage and profilers.
+_TOOL_IDS: Final = range(5, -1, -1)
 
 
 class Overdue(BaseException):
@@ -28,6 +31,8 @@ class TimeLimits:
         self.limit_s = limit_s
         #: By greenlet: the deadline, and what to call with its stack when that first passes.
         self._running: dict[Any, tuple[float, Callable[[list[FrameType]], None] | None]] = {}
+        #: The greenlets in which `Overdue` is to be raised at the script's next line.
+        self._caught: set[Any] = set()
 
     def start(self, on_overdue: Callable[[list[FrameType]], None]) -> None:
         """Limit the current greenlet from now on."""
@@ -35,6 +40,7 @@ class TimeLimits:
 
     def cancel(self) -> None:
         self._running.pop(gevent.getcurrent(), None)
+        self._caught.discard(gevent.getcurrent())
 
     def applies(self) -> bool:
         """Whether the current greenlet has a limit, and has not been stopped for it."""
@@ -84,13 +90,20 @@ class TimeLimits:
         if on_overdue is not None:
             on_overdue(frames)
         else:  # the script has caught it, so it is raised again in the `except` clause
+            self._caught.add(greenlet)
             for frame in filter(is_users, frames):
-                frame.f_trace = _raise_at_next_line
-            sys.settrace(lambda *_: None)
+                sys.monitoring.set_local_events(self._line_watch, frame.f_code, sys.monitoring.events.LINE)
         return True
 
+    @cached_property
+    def _line_watch(self) -> int:
+        """The id of a tool of `sys.monitoring`. `sys.settrace` can crash Python when a suspended greenlet resumes."""
+        tool = next(tool for tool in _TOOL_IDS if sys.monitoring.get_tool(tool) is None)
+        sys.monitoring.use_tool_id(tool, "swarmproof try")
+        sys.monitoring.register_callback(tool, sys.monitoring.events.LINE, self._on_line)
+        return tool
 
-def _raise_at_next_line(_frame: FrameType, event: str, _argument: Any) -> Any:
-    if event == "line":
-        raise Overdue  # Python then ends the tracing
-    return _raise_at_next_line
+    def _on_line(self, _code: CodeType, _line: int) -> None:
+        if (greenlet := gevent.getcurrent()) in self._caught:
+            self._caught.remove(greenlet)
+            raise Overdue
