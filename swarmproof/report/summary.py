@@ -320,8 +320,14 @@ class _Writer:
                 return text if is_above else ""
             return self._qualified(LIMITS, text)
         text = f"{default.limit} {'is undecided' if default.holds is None else 'was missed'}"
-        is_its_own = problem and all(result.holds for result in limits.results)
-        return self._because(text, problem) if problem and is_its_own else f"{text}: {default.text}"
+        return self._because(text, problem) if problem and self._is_default_worst() else f"{text}: {default.text}"
+
+    def _is_default_worst(self) -> bool:
+        """Whether the default limit has a worse outcome than each of the user's, so that the finding is about it."""
+        limits = self._stored.check("thresholds").limits
+        if limits.default is None or limits.default.holds:
+            return False
+        return all(result.holds is not False and result.holds != limits.default.holds for result in limits.results)
 
     def _limit_results(self) -> str:
         limits, problem = self._stored.check("thresholds").limits, self._problem(LIMITS)
@@ -340,8 +346,12 @@ class _Writer:
         if not text:
             return self._because("missed" if problem.effect == MISSED else "unknown", problem)
         first, *others = missed + undecided
-        is_headline = problem.sentence == self._decision.problems[0].sentence
-        shown = f"{first.limit} (see above)" if is_headline else self._state(problem)
+        if self._is_default_worst():
+            shown = first.text
+        elif problem.sentence == self._decision.problems[0].sentence:
+            shown = f"{first.limit} (see above)"
+        else:
+            shown = self._state(problem)
         return f"{text}: {some_clauses([shown, *(result.text for result in others)], _LIMITS_SHOWN)}"
 
     def _test(self) -> str:

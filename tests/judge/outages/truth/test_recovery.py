@@ -7,6 +7,9 @@ from typing import Any, NamedTuple
 import pytest
 
 from swarmproof import run_plan
+from swarmproof.records.run_directory import RunDirectory
+from swarmproof.report.reading import read_contents
+from swarmproof.report.summary import summary_of
 from tests.judge.outages.truth.outage_server import DROPS, FAILS, HANGS, Server, Trouble, serving
 
 pytestmark = pytest.mark.slow
@@ -24,6 +27,12 @@ class Outcome(NamedTuple):
     #: The observations as (kind, subject).
     observed: set[tuple[str, str]]
     result: Any
+
+    @property
+    def outcomes(self):
+        """Whether the limit on recovery holds, and whether the default limit does."""
+        evidence = self.result.checks["thresholds"].evidence
+        return evidence["results"][0]["holds"], evidence["default"]["holds"]
 
 
 def run(
@@ -68,7 +77,11 @@ def test_recovery_is_as_long_as_the_server_misbehaved(tmp_path: Path, script: st
 def test_recovery_is_unknown_if_the_users_stop_on_an_error(tmp_path: Path, script: str, client: str) -> None:
     found = run(tmp_path, script, Trouble(FAILS, 20), client, seconds=4)
     assert found.server.count(FAILS) == USERS
-    assert found.verdict == "unknown", found.result.output
+    assert found.outcomes == (None, False), found.result.output
+    (row,) = [
+        row for row in summary_of(read_contents(RunDirectory(found.result.directory))).rows if row.label == "limits"
+    ]
+    assert row.text.count(found.result.checks["thresholds"].evidence["results"][0]["text"]) == 1
     assert ("failed requests", "") in found.observed
 
 
@@ -124,5 +137,5 @@ def test_a_name_that_never_works_is_reported(tmp_path: Path, has_fault: bool) ->
     faults = [{"kind": "command", "command": "true", "heal": "true", "at": 1, "for": 0.5}] * has_fault
     found = run(tmp_path, "two_pages", Trouble(FAILS, path="/other"), seconds=7 if has_fault else 3, fault=faults)
     assert {entry.path for entry in found.server.log if entry.how} == {"/other"}
-    assert found.verdict == "unknown", found.result.output
+    assert (found.outcomes[0], found.result.exit_code != 0) == (None, True), found.result.output
     assert ("request never worked", "GET /other") in found.observed
