@@ -67,6 +67,7 @@ def test_a_kill_that_is_due_before_the_first_success(tmp_path, options, code):
     for name, text in {"app.py": SERVER, "visitor.py": VISITOR, "plan.toml": PLAN}.items():
         (tmp_path / name).write_text(text)
     faults = ["kill app @4s restart 0.2s"]
+    options = options | {"tolerate": ["failures"]}  # those before the first success
     result = run_plan(tmp_path / "plan.toml", faults=faults, out=tmp_path / "runs", timeout=200, **options)
     assert result.exit_code == code, result.output
     (kill,) = read_faults(RunDirectory.open(tmp_path / "runs/latest"))
