@@ -17,6 +17,7 @@ import signal
 import sys
 import threading
 import time
+import warnings
 from collections import deque
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -91,6 +92,7 @@ class Worker:
     def __init__(self, how, cpu_ms, next_port=None):
         self._how, self._cpu_s, self._next_port = how, float(cpu_ms) / 1000, next_port
         self._log = CpuLog()
+        warnings.filterwarnings("ignore", ".*multi-threaded, use of fork", DeprecationWarning)  # a child takes no lock
         if how == "unreaped":
             signal.signal(signal.SIGCHLD, signal.SIG_IGN)
 
