@@ -161,7 +161,7 @@ def test_a_signal_removes_the_objects_or_lists_them(app, tmp_path, command, numb
     further = set(app.objects) - stuck - needed
     assert len(further) <= 2, output
     assert all(re.fullmatch(r"/folders/\d+/", path) for path in further), output
-    assert command[0] == "locust" or process.returncode == EXIT_TERMINATED
+    assert "locust" in command.words or process.returncode == EXIT_TERMINATED
 
 
 def is_racing(folder) -> bool:
