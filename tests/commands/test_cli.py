@@ -219,7 +219,7 @@ def test_a_machine_on_which_no_thread_can_start_is_a_failure_of_the_harness_and_
     program = (
         "import sys, threading\n"
         'def refuse(*_): raise RuntimeError("can\'t start new thread")\n'
-        "threading._start_new_thread = refuse\n"
+        "threading.Thread.start = refuse\n"
         "from swarmproof.commands.cli import main\n"
         "sys.argv = ['swarmproof', 'run', 'envelope', '-t', '1s']\n"
         "main()\n"

@@ -18,7 +18,7 @@ from tests.commands.new.api.application import PREFIX, description
 from tests.commands.new.api.generated import FOLDERS, declared, new_api, run_briefly, skip_warm_up, undeleted
 from tests.commands.new.api.lost_edits import lose_edits, verdict_in
 from tests.commands.new.elsewhere import DEADLINE_S
-from tests.support.programs import LOCUST, SWARMPROOF
+from tests.support.programs import LOCUST, SWARMPROOF, module
 
 EXTENDED = pytest.mark.extended
 RUN = SWARMPROOF.with_arguments("run", "plan.toml")
@@ -187,7 +187,7 @@ def test_a_slow_clean_up_outlasts_every_fixed_limit(app, tmp_path) -> None:
     new_api(app, tmp_path)
     is_due = slow_deletes(app, 75)
     (tmp_path / "caller.py").write_text("import swarmproof; swarmproof.run_plan('plan.toml', quiet=False, users=4)")
-    with start(app, tmp_path, ["caller"]) as process:
+    with start(app, tmp_path, module("caller")) as process:
         try:
             assert is_due.wait(DEADLINE_S)
         finally:
