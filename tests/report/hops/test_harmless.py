@@ -60,17 +60,17 @@ def planting(module, name, folder):
 @pytest.mark.parametrize(
     ("module", "name"),
     [
-        ("connections", "Connection.count"),
-        ("counting", "HopCounter.__init__"),
-        ("counting", "HopCounter.end_reading"),
-        ("watch", "Routes.update"),
-        ("watch", "_callers"),
-        ("stores", "StorePoller.start"),
-        ("record", "HopLog.append"),
+        ("supervisor.watch.hops.connections", "ObservedConnection.count"),
+        ("supervisor.watch.hops.counting", "HopCounter.__init__"),
+        ("supervisor.watch.hops.counting", "HopCounter.end_reading"),
+        ("supervisor.watch.hops.watch", "HopFinder.update"),
+        ("supervisor.watch.hops.watch", "_callers"),
+        ("supervisor.watch.hops.stores", "StorePoller.start"),
+        ("records.hops", "HopLog.append"),
     ],
 )
 def test_an_error_only_makes_the_hops_unavailable(tmp_path, module, name):
-    with RealRun(tmp_path, env=planting(f"swarmproof.report.hops.{module}", name, tmp_path)) as run:
+    with RealRun(tmp_path, env=planting(f"swarmproof.{module}", name, tmp_path)) as run:
         start(run)
         serve(run)
         result = run.stop()
