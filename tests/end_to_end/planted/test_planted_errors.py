@@ -49,7 +49,7 @@ def test_an_error_on_the_way_to_the_end_does_not_prevent_it(tmp_path, function):
     "functions",
     [
         ("note_connecting", "have_stamps_made"),
-        ("has_left_task_set", "_note_result", "_begin_lane", "task_name", "_place_of"),
+        ("can_pass_on", "_note_result", "_begin_lane", "task_name", "_place_of"),
         ("_after_test_stop", "_after_quit", "exit_status"),
     ],
     ids=["own lateness", "tasks", "exit"],
